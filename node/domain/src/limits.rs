@@ -158,6 +158,8 @@ pub const ALERT_COUNT_MAX: u64 = 10_000;
 pub const ALERT_SUBJECT_BYTES_MAX: usize = 192;
 /// Longest alert text or delivery error, in bytes.
 pub const ALERT_TEXT_BYTES_MAX: usize = 1024;
+/// Most secrets that the facts of one alert list.
+pub const ALERT_SECRETS_MAX: usize = 10;
 /// Most sinks (alert destinations).
 pub const SINKS_MAX: usize = 32;
 /// Largest encrypted configuration of a sink, in bytes.

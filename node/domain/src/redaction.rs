@@ -72,7 +72,9 @@ impl Event {
                 [environment, subject].into_iter().chain(rejection.texts()).for_each(clean);
             }
             Event::Observed { subject, .. } | Event::AnsweredAgain { subject, .. } => clean(subject),
-            Event::Guard(GuardEvent::AlertRaised { subject, text, .. }) => [subject, text].into_iter().for_each(clean),
+            Event::Guard(
+                GuardEvent::AlertRaised { subject, text, .. } | GuardEvent::AlertRaisedWithFacts { subject, text, .. },
+            ) => [subject, text].into_iter().for_each(clean),
             Event::Identity(IdentityEvent::Wrapped { wrapped } | IdentityEvent::SecretWrapped { wrapped, .. }) => {
                 clean(&mut wrapped.about);
             }

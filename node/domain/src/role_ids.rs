@@ -62,7 +62,7 @@ pub fn masked(event: &Event) -> Option<Event> {
         Event::Refused { subject, rejection, .. } => rejection.texts().into_iter().chain([subject]).for_each(mask_text),
         Event::Observed { subject: text, .. }
         | Event::AnsweredAgain { subject: text, .. }
-        | Event::Guard(GuardEvent::AlertRaised { text, .. }) => mask_text(text),
+        | Event::Guard(GuardEvent::AlertRaised { text, .. } | GuardEvent::AlertRaisedWithFacts { text, .. }) => mask_text(text),
         Event::Identity(IdentityEvent::MachineCreated { machine }) => machine.role_id = [0; 16],
         Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { changes, .. })) => changes.iter_mut().for_each(mask_alias),
         _ => {}
@@ -93,7 +93,9 @@ fn may_contain_role_id(event: &Event) -> bool {
         Event::Observed { environment, subject, .. } => {
             environment.as_ref().is_some_and(|name| name.as_str() == VAULT_ENV) && subject.contains(ROLE_IDS)
         }
-        Event::Guard(GuardEvent::AlertRaised { text, .. }) => text.contains(ROLE_IDS),
+        Event::Guard(GuardEvent::AlertRaised { text, .. } | GuardEvent::AlertRaisedWithFacts { text, .. }) => {
+            text.contains(ROLE_IDS)
+        }
         Event::Identity(IdentityEvent::MachineCreated { .. }) | Event::Area(AreaEvent::Entities(_)) => true,
         _ => false,
     }

@@ -151,8 +151,12 @@ impl JournalFollower {
         while let Some(finding) = self.pending.front().cloned() {
             let rule = finding.rule.word();
             if engine.view().state.needs_report(&finding) {
-                let report = AreaSystemCommand::Protection(ProtectionSystemCommand::Report(Box::new(finding)));
-                if let Err(why) = submit(engine, "detection", report).await {
+                let report = if finding.counts_replicas && engine.view().state.has_typed_facts() {
+                    ProtectionSystemCommand::ReportReplicas(Box::new(finding))
+                } else {
+                    ProtectionSystemCommand::Report(Box::new(finding))
+                };
+                if let Err(why) = submit(engine, "detection", AreaSystemCommand::Protection(report)).await {
                     tracing::warn!(why, rule, "a finding could not be recorded; it will be retried");
                     return false;
                 }

@@ -123,7 +123,8 @@ fn node_alert(subject: String, text: String) -> NodeAlert {
 async fn raise(engine: &Engine, alert: NodeAlert) -> bool {
     let subject = alert.subject.clone();
     // Never forwarded: to another leader, this node may be the unresponsive one.
-    let raised = engine.submit_local("members", alert.command(), TIMEOUT).await;
+    let command = alert.command(&engine.view().state);
+    let raised = engine.submit_local("members", command, TIMEOUT).await;
     raised.inspect_err(|lost| tracing::warn!(%lost, subject, "could not raise an alert about a member; retrying")).is_ok()
 }
 

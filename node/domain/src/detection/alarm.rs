@@ -73,6 +73,7 @@ impl<'a> Evaluation<'a> {
             text: text(rule),
             principal: PrincipalName::parse(leaf.actor).ok().filter(|_| access.is_restrictable()),
             environment: EnvironmentName::parse(leaf.environment).ok().filter(|_| has_permission),
+            counts_replicas: false,
         });
         self.findings.last_mut()
     }

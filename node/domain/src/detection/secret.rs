@@ -7,7 +7,6 @@ use super::alarm::{Alarm, Evaluation};
 use super::counter::Counter;
 use super::replicas::Repetition;
 use crate::areas::protection::RuleKind;
-use crate::stored::alert_texts::WITH_REPLICAS;
 
 /// The recent accesses to one path.
 #[derive(Default)]
@@ -54,11 +53,12 @@ impl SecretActivity {
         let raised = evaluation.raise(kind, alarm, |rule| {
             let window = single_unit(rule.window_ms);
             let threshold = rule.threshold;
-            format!("{WITH_REPLICAS}{count} reads within {window} exceed the threshold of {threshold} for {environment}:{path}")
+            format!("counting every replica, {count} reads within {window} exceed the threshold of {threshold} for {environment}:{path}")
         });
         if let Some(finding) = raised {
             finding.subject = format!("{environment}:{path}");
             finding.principal = None;
+            finding.counts_replicas = true;
         }
     }
 

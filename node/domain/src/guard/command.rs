@@ -1,6 +1,6 @@
 //! Commands for alerts, sinks, environment settings, promotions and value rules.
 
-use super::{AlertKind, EnvironmentChange, PromotionItem, Severity, SinkSpec, ValueRule};
+use super::{AlertKind, AlertMessage, EnvironmentChange, PromotionItem, Severity, SinkSpec, ValueRule};
 use crate::ids::{EnvironmentName, RuleName, SinkName};
 use crate::operation::Operation;
 use crate::sealed::Sealed;
@@ -78,6 +78,8 @@ pub enum GuardSystemCommand {
     Attempted { alert: u64, sink: SinkName, error: String },
     /// A node raises an alert.
     Raise { kind: AlertKind, severity: Severity, subject: String, text: String },
+    /// Like `Raise`, with typed facts. It needs [`State::has_typed_facts`](crate::State::has_typed_facts).
+    RaiseWithFacts { kind: AlertKind, severity: Severity, subject: String, message: AlertMessage },
 }
 
 /// The data that a successful command returns.
@@ -147,7 +149,9 @@ impl GuardSystemCommand {
             GuardSystemCommand::Delivered { sink, .. } | GuardSystemCommand::Attempted { sink, .. } => {
                 (Operation::AlertDeliver, String::new(), sink.to_string())
             }
-            GuardSystemCommand::Raise { subject, .. } => (Operation::AlertRaise, String::new(), subject.clone()),
+            GuardSystemCommand::Raise { subject, .. } | GuardSystemCommand::RaiseWithFacts { subject, .. } => {
+                (Operation::AlertRaise, String::new(), subject.clone())
+            }
         }
     }
 }

@@ -1,10 +1,11 @@
 //! Events for alerts, sinks, known addresses, environment settings, promotions and value rules.
 
-use super::{AlertKind, EnvironmentChange, Promotion, Severity, Sink, ValueRule};
+use super::{AlertFacts, AlertKind, EnvironmentChange, Promotion, Severity, Sink, ValueRule};
 use crate::ids::{EnvironmentName, PrincipalName, RuleName, SinkName};
 use crate::operation::Operation;
 use crate::record::AuditTarget;
 use bytes::Bytes;
+use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
 
@@ -87,15 +88,33 @@ pub enum GuardEvent {
         name: SinkName,
         kinds: Vec<AlertKind>,
     },
+    /// Like `AlertRaised`, with typed facts.
+    AlertRaisedWithFacts {
+        kind: AlertKind,
+        severity: Severity,
+        subject: String,
+        text: String,
+        facts: Box<AlertFacts>,
+    },
 }
 
 impl GuardEvent {
+    /// The kind and subject of the alert that it raises. Alerts are deduplicated by them.
+    pub(crate) fn alert_key(&self) -> Option<(AlertKind, &str)> {
+        match self {
+            GuardEvent::AlertRaised { kind, subject, .. } | GuardEvent::AlertRaisedWithFacts { kind, subject, .. } => {
+                Some((*kind, subject))
+            }
+            _ => None,
+        }
+    }
+
     /// The operation under which the event is recorded.
     #[must_use]
     pub fn operation(&self) -> Operation {
         match self {
             GuardEvent::AlertRaised { kind: AlertKind::Test, .. } => Operation::AlertTest,
-            GuardEvent::AlertRaised { .. } => Operation::AlertRaise,
+            GuardEvent::AlertRaised { .. } | GuardEvent::AlertRaisedWithFacts { .. } => Operation::AlertRaise,
             GuardEvent::AlertAcknowledged { .. } => Operation::AlertAcknowledge,
             GuardEvent::AlertDelivered { .. } | GuardEvent::AlertAttempted { .. } => Operation::AlertDeliver,
             GuardEvent::SinkPut { .. } | GuardEvent::SinkRouted { .. } => Operation::SinkPut,
@@ -122,7 +141,7 @@ impl GuardEvent {
     #[must_use]
     pub fn is_side_effect(&self) -> bool {
         match self {
-            GuardEvent::AlertRaised { kind, .. } => *kind != AlertKind::Test,
+            GuardEvent::AlertRaised { kind, .. } | GuardEvent::AlertRaisedWithFacts { kind, .. } => *kind != AlertKind::Test,
             GuardEvent::AddressSeen { .. } | GuardEvent::PromotionMakersNoted { .. } | GuardEvent::SinkRouted { .. } => true,
             _ => false,
         }
@@ -134,6 +153,9 @@ impl GuardEvent {
         match self {
             GuardEvent::SinkPut { sink, .. } => sink.sealed.len() + sink.place.len(),
             GuardEvent::AlertRaised { subject, text, .. } => subject.len() + text.len(),
+            GuardEvent::AlertRaisedWithFacts { subject, text, facts, .. } => {
+                subject.len() + text.len() + codec::encoded_bytes(facts)
+            }
             GuardEvent::AlertAttempted { error, .. } => error.len(),
             GuardEvent::SinkRouted { kinds, .. } => kinds.len(),
             GuardEvent::PromotionPlanned { plan } => plan.size_hint(),
@@ -163,7 +185,9 @@ impl GuardEvent {
     #[must_use]
     pub fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            GuardEvent::AlertRaised { subject, .. } => AuditTarget::system(subject),
+            GuardEvent::AlertRaised { subject, .. } | GuardEvent::AlertRaisedWithFacts { subject, .. } => {
+                AuditTarget::system(subject)
+            }
             GuardEvent::AlertAcknowledged { alert } => AuditTarget { version: *alert, ..AuditTarget::system("") },
             GuardEvent::AlertDelivered { alert, sink } | GuardEvent::AlertAttempted { alert, sink, .. } => {
                 AuditTarget { version: *alert, ..AuditTarget::system(sink.as_str()) }

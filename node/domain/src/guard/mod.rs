@@ -1,6 +1,7 @@
 //! Governance controls: environment isolation, alerts, promotions and value rules.
 
 mod alert;
+mod alert_message;
 mod command;
 mod event;
 mod known_addresses;
@@ -12,8 +13,8 @@ mod settings;
 mod sink;
 mod state;
 
-pub use crate::stored::alert_texts::{manual_section, with_manual};
 pub use alert::{Alert, AlertKind, Severity};
+pub use alert_message::{AlertFacts, AlertMessage, with_manual};
 pub use command::{GuardCommand, GuardReply, GuardSystemCommand};
 pub use event::GuardEvent;
 pub(crate) use known_addresses::network_of;

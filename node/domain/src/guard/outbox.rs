@@ -1,6 +1,7 @@
 //! The bounded outbox that stores alerts and tracks their delivery to sinks.
 
 use super::alert::{Alert, AlertKind, Severity};
+use super::alert_message::AlertFacts;
 use super::sink::{Sink, SinkKind};
 use crate::ids::{PrincipalName, SinkName, Stamp};
 use crate::limits;
@@ -30,6 +31,8 @@ pub struct AlertCounts {
 pub struct Outbox {
     /// By id, so that the oldest comes first. Invariant: at most `limits::ALERTS_MAX`.
     alerts: Table<AlertRows>,
+    /// By id. Invariant: each belongs to one of `alerts`.
+    pub(super) facts: Table<FactRows>,
     /// The newest alert of each kind and subject. Derived from `alerts`.
     newest: OrdMap<(AlertKind, String), u64>,
     /// The series of each alert, by id. Derived from `alerts`.
@@ -49,6 +52,7 @@ schemas! {
     CountsRow(66) = |counts: &AlertCounts| counts;
     RouteRows(73) = |name: &SinkName, kinds: &Vec<AlertKind>| (name, kinds);
     pub(super) DroppedUntilRow(74) = |until: &Stamp| until;
+    pub(super) FactRows(75) = |id: &u64, facts: &Arc<AlertFacts>| (id, facts);
 }
 
 impl Outbox {
@@ -61,6 +65,12 @@ impl Outbox {
     #[must_use]
     pub fn alert(&self, id: u64) -> Option<&Arc<Alert>> {
         self.alerts.get(&id)
+    }
+
+    /// The typed facts of an alert. `None` if it has none, or was stored with its facts only in its text.
+    #[must_use]
+    pub fn facts(&self, alert: &Alert) -> Option<&AlertFacts> {
+        self.facts.get(&alert.id).map(Arc::as_ref)
     }
 
     /// All sinks, by name.
@@ -181,6 +191,13 @@ impl Outbox {
         self.insert(Arc::new(alert), digest);
     }
 
+    /// Stores the facts of the alert that this record has raised, unless it was merged into an earlier one.
+    pub(super) fn add_facts(&mut self, facts: &AlertFacts, ctx: &RecordContext<'_>, digest: &mut Digest) {
+        if self.alerts.contains_key(&ctx.seq.0) {
+            self.facts.put(ctx.seq.0, Arc::new(facts.clone()), digest);
+        }
+    }
+
     fn insert(&mut self, alert: Arc<Alert>, digest: &mut Digest) {
         self.newest.insert((alert.kind, alert.subject.clone()), alert.id);
         self.series.insert(alert.id, alert.series());
@@ -210,6 +227,7 @@ impl Outbox {
             self.dropped_until.put(until, digest);
         }
         self.alerts.remove(&evicted.id, digest);
+        self.facts.remove(&evicted.id, digest);
         self.series.remove(&evicted.id);
         let key = (evicted.kind, evicted.subject.clone());
         if self.newest.get(&key) == Some(&evicted.id) {
@@ -336,6 +354,7 @@ impl Outbox {
 
     pub(super) fn add_rows(&self, digest: &mut DigestBuilder) {
         self.alerts.add_rows(digest);
+        self.facts.add_rows(digest);
         self.sinks.add_rows(digest);
         self.routes.add_rows(digest);
         self.dropped_until.add_rows(digest);

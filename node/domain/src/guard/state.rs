@@ -1,8 +1,8 @@
 //! The replicated state of alerts, known addresses, environment settings, promotions and value rules.
 
 use super::{
-    AddressHistory, Alert, AlertCounts, AlertKind, EnvironmentSettings, GuardEvent, KnownAddresses, Outbox, Promotion,
-    PromotionState, Promotions, Settings, Sink, ValueRule, ValueRules,
+    AddressHistory, Alert, AlertCounts, AlertFacts, AlertKind, EnvironmentSettings, GuardEvent, KnownAddresses, Outbox,
+    Promotion, PromotionState, Promotions, Settings, Sink, ValueRule, ValueRules,
 };
 use crate::ids::{EnvironmentName, PrincipalName, Revision, SinkName, Stamp};
 use crate::record::{Digest, DigestBuilder, RecordContext};
@@ -44,6 +44,8 @@ pub enum GuardRow {
     SinkRoute(SinkName, Vec<AlertKind>),
     /// See [`Outbox::incomplete_until`].
     AlertsDroppedUntil(Stamp),
+    /// An alert's id, and its typed facts.
+    AlertFacts(u64, Arc<AlertFacts>),
 }
 
 impl GuardState {
@@ -52,6 +54,11 @@ impl GuardState {
         match event {
             GuardEvent::AlertRaised { kind, severity, subject, text } => {
                 self.outbox.raise((*kind, *severity, subject, text), ctx, digest);
+                Ok(())
+            }
+            GuardEvent::AlertRaisedWithFacts { kind, severity, subject, text, facts } => {
+                self.outbox.raise((*kind, *severity, subject, text), ctx, digest);
+                self.outbox.add_facts(facts, ctx, digest);
                 Ok(())
             }
             GuardEvent::AlertAcknowledged { alert } => {
@@ -128,6 +135,7 @@ impl GuardState {
             .chain(self.promotions.all_creators().map(|(id, creators)| GuardRow::PromotionMakers(id, creators.clone())))
             .chain(self.outbox.routes().map(|(name, kinds)| GuardRow::SinkRoute(name.clone(), kinds.clone())))
             .chain(self.outbox.dropped_until.map(GuardRow::AlertsDroppedUntil))
+            .chain(self.outbox.facts.iter().map(|(id, facts)| GuardRow::AlertFacts(*id, facts.clone())))
     }
 
     /// Loads one snapshot row.
@@ -144,6 +152,7 @@ impl GuardState {
             GuardRow::PromotionMakers(id, creators) => self.promotions.load_creators(id, creators),
             GuardRow::SinkRoute(name, kinds) => self.outbox.load_route(name, kinds),
             GuardRow::AlertsDroppedUntil(until) => self.outbox.dropped_until.load(until),
+            GuardRow::AlertFacts(id, facts) => self.outbox.facts.load(id, facts),
         }
     }
 

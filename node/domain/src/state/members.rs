@@ -7,7 +7,16 @@ use crate::record::RecordContext;
 use crate::rejection::Rejection;
 use crate::stored::levels;
 
+/// From this feature level on, alerts, findings, scans and copies have fields for the facts that code reads.
+const TYPED_FACTS_LEVEL: u32 = 20;
+
 impl State {
+    /// Whether every member can decode the commands, events and rows with typed facts. Until then, the facts are only in texts.
+    #[must_use]
+    pub fn has_typed_facts(&self) -> bool {
+        self.members.level() >= TYPED_FACTS_LEVEL
+    }
+
     pub(crate) fn fold_members(&mut self, event: &MembersEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         self.members.change(&mut self.digest, |members| members.fold(event, ctx))
     }

@@ -5,13 +5,13 @@
 
 use super::Rotator;
 use super::stored_value::{StoredValue, TESTED_MAX};
-use crate::stored::alert_texts::alert_names_secret;
+use crate::stored::alert_texts;
 use node_core::alert::NodeAlert;
 use node_core::engine::View;
 use node_core::fault;
 use node_domain::decide::SYSTEM_PRINCIPAL;
-use node_domain::guard::{AlertKind, Severity};
-use node_domain::ids::{ConnectionName, EnvironmentName, SecretId};
+use node_domain::guard::{Alert, AlertKind, Outbox, Severity};
+use node_domain::ids::{ConnectionName, EnvironmentName, SecretId, SecretPath};
 use node_domain::rotation::EnvironmentRotations;
 use node_domain::secret::Secret;
 use node_domain::{State, limits};
@@ -28,7 +28,7 @@ const TEST_PERIOD: Duration = Duration::from_millis(500);
 const SAMPLE_ROUNDS: u64 = 15;
 const MANUAL: &str = "databases.md#a-database-that-comes-back-from-a-backup";
 /// Maximum number of secrets that an alert names.
-const NAMED_MAX: usize = 10;
+const NAMED_MAX: usize = limits::ALERT_SECRETS_MAX;
 
 /// The test status of each secret version, kept in this leader's memory.
 type Statuses = BTreeMap<(SecretId, u64), Status>;
@@ -123,13 +123,21 @@ impl Rotator {
             (format!("{environment}:{path} {what} rejected"), text)
         };
         let subject = limits::truncate(subject, limits::ALERT_SUBJECT_BYTES_MAX);
-        let is_raised =
-            state.guard().outbox.alerts().any(|alert| {
-                alert.subject == subject && alert.last >= newest.created && alert_names_secret(alert, path.as_str())
-            });
+        let outbox = &state.guard().outbox;
+        let mut earlier = outbox.alerts().filter(|alert| alert.subject == subject && alert.last >= newest.created);
+        if earlier.any(|alert| reports_secret(outbox, alert, path)) {
+            return true;
+        }
+        let secrets = group.iter().take(NAMED_MAX).map(|value| value.secret.path.clone()).collect();
         let node_alert = NodeAlert { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text, manual: MANUAL };
-        is_raised || node_alert.raise(&self.engine, "rotation").await
+        node_alert.raise_for_secrets(secrets, &self.engine, "rotation").await
     }
+}
+
+fn reports_secret(outbox: &Outbox, alert: &Alert, path: &SecretPath) -> bool {
+    outbox
+        .facts(alert)
+        .map_or_else(|| alert_texts::names_secret(&alert.text, path.as_str()), |facts| facts.secrets.contains(path))
 }
 
 fn version_of(value: &StoredValue) -> (SecretId, u64) {
@@ -201,6 +209,28 @@ fn was_rotated(rotation: &EnvironmentRotations, secret: &Secret) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use node_core::testing::system_decision;
+    use node_domain::Event;
+    use node_domain::guard::{AlertFacts, GuardEvent};
+    use node_domain::ids::Stamp;
+
+    #[test]
+    fn an_alert_reports_the_secrets_in_its_facts_or_else_those_in_its_text() {
+        let path = |text| SecretPath::parse(text).unwrap();
+        let reported = |event| {
+            let mut state = State::empty([1; 16]);
+            state.apply(&system_decision(Stamp(1), Event::Guard(event))).unwrap();
+            let outbox = &state.guard().outbox;
+            ["db/a", "db/b"].map(|name| reports_secret(outbox, outbox.alerts().next().unwrap(), &path(name)))
+        };
+        let kind = AlertKind::Rotation;
+        let severity = Severity::Critical;
+        let text = || "`holdfast rotate now db/a -e production` sets new ones".to_owned();
+        assert_eq!(reported(GuardEvent::AlertRaised { kind, severity, subject: "db".into(), text: text() }), [true, false]);
+        let facts = Box::new(AlertFacts { manual: None, secrets: vec![path("db/b")] });
+        let typed = GuardEvent::AlertRaisedWithFacts { kind, severity, subject: "db".into(), text: text(), facts };
+        assert_eq!(reported(typed), [false, true]);
+    }
 
     #[test]
     fn an_alert_names_the_repair_command_and_a_section_of_the_manual() {

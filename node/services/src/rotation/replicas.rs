@@ -6,9 +6,8 @@
 use super::Rotator;
 use super::steps::{COMMIT_TIMEOUT, Job, StepError};
 use node_adapters::RotationTarget;
-use node_domain::Command;
-use node_domain::command::SystemCommand;
-use node_domain::guard::{AlertKind, GuardSystemCommand, Severity};
+use node_core::alert::NodeAlert;
+use node_domain::guard::{AlertKind, Severity};
 use node_domain::rotation::{Account, Connection, Run, WhichPassword};
 
 /// The maximum number of retries for a replica failure. Each one also terminates the application's new sessions on the primary,
@@ -46,13 +45,14 @@ impl Rotator {
         }
         let Some(problem) = problems.first() else { return Ok(()) };
         let secret = format!("{}:{}", job.item.environment, job.secret.path);
-        let text = format!(
-            "if clients use the replica, fix this and repeat the emergency rotation of {secret}: {problem} \
-             (manual: operate/databases.md#read-replicas)"
-        );
-        let subject = format!("replicas of {secret}");
-        let alert = GuardSystemCommand::Raise { kind: AlertKind::Rotation, severity: Severity::Critical, subject, text };
-        let command = Command::System(Box::new(SystemCommand::Guard(alert)));
+        let alert = NodeAlert {
+            kind: AlertKind::Rotation,
+            severity: Severity::Critical,
+            subject: format!("replicas of {secret}"),
+            text: format!("if clients use the replica, fix this and repeat the emergency rotation of {secret}: {problem}"),
+            manual: "databases.md#read-replicas",
+        };
+        let command = alert.command(&self.engine.view().state);
         self.engine.submit_local("rotation", command, COMMIT_TIMEOUT).await.map(drop).map_err(|_| StepError::NotLeader)
     }
 }

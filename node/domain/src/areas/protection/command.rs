@@ -64,6 +64,9 @@ pub enum ProtectionSystemCommand {
         secrets: Vec<(EnvironmentName, SecretId, u64)>,
         not_rotated: Option<u32>,
     },
+    /// Like `Report`, for a finding that [counts replicas](Finding::counts_replicas). It needs
+    /// [`State::has_typed_facts`](crate::State::has_typed_facts).
+    ReportReplicas(Box<Finding>),
 }
 
 impl Described for ProtectionCommand {
@@ -88,7 +91,9 @@ impl Described for ProtectionCommand {
 impl Described for ProtectionSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         let (operation, subject) = match self {
-            ProtectionSystemCommand::Report(finding) => (Operation::DetectionReport, finding.subject.clone()),
+            ProtectionSystemCommand::Report(finding) | ProtectionSystemCommand::ReportReplicas(finding) => {
+                (Operation::DetectionReport, finding.subject.clone())
+            }
             ProtectionSystemCommand::Escalate { alert } => (Operation::DetectionEscalate, format!("alert-{alert}")),
             ProtectionSystemCommand::End { id } => (Operation::ProtectionEnd, measure_path(*id)),
             ProtectionSystemCommand::Rotate { id, .. } => (Operation::ProtectionRotate, measure_path(*id)),

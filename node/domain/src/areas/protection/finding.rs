@@ -2,7 +2,7 @@
 
 use super::{Rule, RuleKind};
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
-use crate::stored::alert_texts::counts_replicas;
+use crate::stored::alert_texts;
 use proto_time::duration::single_unit;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -24,6 +24,10 @@ pub struct Finding {
     pub principal: Option<PrincipalName>,
     /// Where that principal had permission to read.
     pub environment: Option<EnvironmentName>,
+    /// The threshold is exceeded only by all of a client's replicas together. Only the decision about the report needs this, so it
+    /// is not stored, and travels as [`ReportReplicas`](super::ProtectionSystemCommand::ReportReplicas).
+    #[serde(skip)]
+    pub counts_replicas: bool,
 }
 
 /// An alert that is escalated unless it is acknowledged in time.
@@ -39,7 +43,7 @@ impl Finding {
     /// Whether the finding only reports that a secret has many readers, which requires no action.
     #[must_use]
     pub fn is_informational(&self) -> bool {
-        self.rule == RuleKind::SecretReads && counts_replicas(&self.text)
+        self.counts_replicas || (self.rule == RuleKind::SecretReads && alert_texts::counts_replicas(&self.text))
     }
 
     /// Findings on the journal are reported in this order.

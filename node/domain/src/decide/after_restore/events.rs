@@ -185,6 +185,7 @@ fn assess_guard(event: &GuardEvent) -> AfterRestore<GuardEvent> {
         | E::PromotionCancelled { .. }
         | E::PromotionApplied { .. } => Lost,
         E::AlertRaised { .. }
+        | E::AlertRaisedWithFacts { .. }
         | E::AlertAcknowledged { .. }
         | E::AlertDelivered { .. }
         | E::AlertAttempted { .. }

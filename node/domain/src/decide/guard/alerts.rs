@@ -4,7 +4,7 @@ use super::isolation::is_stray_access;
 use crate::decide::Context;
 use crate::decide::areas::{credentials, people};
 use crate::event::Event;
-use crate::guard::{AlertKind, GuardEvent, Severity};
+use crate::guard::{AlertFacts, AlertKind, AlertMessage, GuardEvent, Severity};
 use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
@@ -17,14 +17,25 @@ use std::collections::HashMap;
 /// Builds the event that raises an alert. Alerts with the same kind and `subject` within ten minutes are merged and counted.
 /// Returns `None` if the count has reached its limit and the severity is no higher.
 #[must_use]
-pub fn alert(state: &State, kind: AlertKind, severity: Severity, subject: &str, text: impl Into<String>) -> Option<Event> {
+pub fn alert(
+    state: &State,
+    kind: AlertKind,
+    severity: Severity,
+    subject: &str,
+    message: impl Into<AlertMessage>,
+) -> Option<Event> {
     let subject = limits::truncate(printable(subject), limits::ALERT_SUBJECT_BYTES_MAX);
     let repeated = state.guard.outbox.find_duplicate(kind, &subject, state.stamp);
     if repeated.is_some_and(|alert| alert.count >= limits::ALERT_COUNT_MAX && alert.severity >= severity) {
         return None;
     }
-    let text = limits::truncate(printable(&text.into()), limits::ALERT_TEXT_BYTES_MAX);
-    Some(Event::Guard(GuardEvent::AlertRaised { kind, severity, subject, text }))
+    let AlertMessage { text, mut facts } = message.into();
+    let text = limits::truncate(printable(&text), limits::ALERT_TEXT_BYTES_MAX);
+    if facts == AlertFacts::default() || !state.has_typed_facts() {
+        return Some(Event::Guard(GuardEvent::AlertRaised { kind, severity, subject, text }));
+    }
+    facts.secrets.truncate(limits::ALERT_SECRETS_MAX);
+    Some(Event::Guard(GuardEvent::AlertRaisedWithFacts { kind, severity, subject, text, facts: Box::new(facts) }))
 }
 
 /// Notifies the approvers of a new request. `noun` is the CLI subcommand for this kind of request, and `summary` says what is
@@ -146,13 +157,7 @@ pub(crate) fn follow_up_events(
 
 /// A message often repeats within one decision: one alert is enough.
 fn is_same_alert(one: &Event, other: &Event) -> bool {
-    match (one, other) {
-        (
-            Event::Guard(GuardEvent::AlertRaised { kind, subject, .. }),
-            Event::Guard(GuardEvent::AlertRaised { kind: kind2, subject: subject2, .. }),
-        ) => (kind, subject) == (kind2, subject2),
-        _ => false,
-    }
+    matches!((one, other), (Event::Guard(one), Event::Guard(other)) if one.alert_key().is_some_and(|key| Some(key) == other.alert_key()))
 }
 
 fn rejection_alert(

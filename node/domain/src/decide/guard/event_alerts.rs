@@ -70,15 +70,19 @@ fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option
             // Rotating the root key also changes the seal file, but raises its own alert about backing that file up.
             let is_new_seal = state.keys.seal().is_some_and(|before| (&before.kind, &before.set) != (&seal.kind, &seal.set));
             let has_kms = !matches!(seal.kind.as_str(), "key-file" | "passphrase" | "shamir");
-            let hint = if is_new_seal {
-                with_manual(OLD_SEAL_HINT, OLD_SEAL_SECTION)
-            } else if has_kms {
-                with_manual(OLD_KMS_KEY_HINT, OLD_SEAL_SECTION)
-            } else {
-                String::new()
+            let hint = if is_new_seal { Some(OLD_SEAL_HINT) } else { has_kms.then_some(OLD_KMS_KEY_HINT) };
+            let text = format!("the seal was changed: it is {} now, generation {}", seal.kind, seal.generation);
+            let message = match hint {
+                Some(hint) => with_manual(&format!("{text}{hint}"), OLD_SEAL_SECTION),
+                None => text.into(),
             };
-            let text = format!("the seal was changed: it is {} now, generation {}{hint}", seal.kind, seal.generation);
-            (AlertKind::Seal, Severity::Warning, format!("the seal, generation {}", seal.generation), text)
+            return alert(
+                state,
+                AlertKind::Seal,
+                Severity::Warning,
+                &format!("the seal, generation {}", seal.generation),
+                message,
+            );
         }
         KeysEvent::EnvironmentKeyAdded { environment, version, .. } => {
             let text = format!("{who} rotated the key of {environment} to v{version}");
@@ -94,7 +98,8 @@ fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option
                 "the root key was rotated to v{version}: copy a node's seal.json again for restores on Kubernetes, and for snapshots \
                  outside backup.to"
             );
-            (AlertKind::Key, Severity::Warning, format!("the root key v{version}"), with_manual(&text, OLD_SEAL_SECTION))
+            let message = with_manual(&text, OLD_SEAL_SECTION);
+            return alert(state, AlertKind::Key, Severity::Warning, &format!("the root key v{version}"), message);
         }
         // A repeated `RootRotated` with the same version only covers keys that were wrapped meanwhile.
         KeysEvent::RootRotated { .. }

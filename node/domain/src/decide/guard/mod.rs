@@ -15,7 +15,7 @@ pub(super) use value_rules::Incoming;
 use super::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::guard::{
-    AlertKind, EnvironmentChange, GuardCommand, GuardEvent, GuardSystemCommand, Severity, Sink, SinkKind, SinkSpec,
+    AlertKind, AlertMessage, EnvironmentChange, GuardCommand, GuardEvent, GuardSystemCommand, Severity, Sink, SinkKind, SinkSpec,
 };
 use crate::ids::{EnvironmentName, SinkName};
 use crate::limits;
@@ -148,12 +148,18 @@ pub(crate) fn system_command(state: &State, _context: &Context, command: &GuardS
             GuardEvent::AlertAttempted { alert: *alert, sink: sink.clone(), error }
         }
         GuardSystemCommand::Raise { kind, severity, subject, text } => {
-            let raised = alerts::alert(state, *kind, *severity, subject, text.as_str());
-            let limit_reached = || Rejection::Limit(format!("repeats of an alert about {subject} are no longer counted"));
-            return Ok((vec![raised.ok_or_else(limit_reached)?], CommandReply::Done));
+            return raise(state, *kind, *severity, subject, text.as_str().into());
+        }
+        GuardSystemCommand::RaiseWithFacts { kind, severity, subject, message } => {
+            return raise(state, *kind, *severity, subject, message.clone());
         }
     };
     Ok((vec![Event::Guard(event)], CommandReply::Done))
+}
+
+fn raise(state: &State, kind: AlertKind, severity: Severity, subject: &str, message: AlertMessage) -> DecideResult {
+    let limit_reached = || Rejection::Limit(format!("repeats of an alert about {subject} are no longer counted"));
+    Ok((vec![alerts::alert(state, kind, severity, subject, message).ok_or_else(limit_reached)?], CommandReply::Done))
 }
 
 fn check_pending(state: &State, alert: u64, sink: &SinkName) -> Result<(), Rejection> {

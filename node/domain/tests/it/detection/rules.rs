@@ -115,8 +115,7 @@ fn a_secret_that_many_replicas_poll_is_reported_for_information_until_one_of_the
         journal.read(second, ("ana", &format!("1/10.1.7.{}", second % 200)), [1]);
     }
     journal.read(HOUR, ANA, [1; 1_001]);
-    let found: Vec<_> =
-        journal.findings.iter().map(|finding| (finding.is_informational(), finding.principal.is_some())).collect();
+    let found: Vec<_> = journal.findings.iter().map(|finding| (finding.counts_replicas, finding.principal.is_some())).collect();
     assert_eq!(found, [(true, false), (false, true)]);
 }
 

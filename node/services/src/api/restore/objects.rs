@@ -207,6 +207,7 @@ fn classify_guard(row: &GuardRow) -> RowFingerprint {
         GuardRow::Settings(env, settings) => env_setting(env, "promotion approvals", settings),
         // History.
         GuardRow::Alert(_)
+        | GuardRow::AlertFacts(..)
         | GuardRow::Counts(_)
         | GuardRow::AlertsDroppedUntil(_)
         | GuardRow::Known(_)

@@ -1,8 +1,9 @@
 //! Renders an alert as a title, a text and a JSON payload.
 
+use crate::stored::alert_texts;
 use jiff::Timestamp;
 use node_domain::State;
-use node_domain::guard::{Alert, AlertKind};
+use node_domain::guard::{Alert, AlertFacts, AlertKind};
 use node_domain::ids::{Stamp, Times};
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -20,18 +21,14 @@ pub(super) struct Notification {
     pub(super) body: Value,
 }
 
-/// The section of the manual that an alert names at the end of its text. Where it names none, the section about all kinds of alerts.
-///
-/// A text can end with what a user typed, so only a page of the operator's manual is accepted, never a URL or a sentence.
-fn manual_of(kind: AlertKind, text: &str) -> &str {
-    let is_section = |section: &&str| {
-        section.starts_with("operate/") && section.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/.#-".contains(&byte))
-    };
+/// The section of the manual that an alert names. Where it names none, the section about all kinds of alerts.
+fn manual_of<'a>(kind: AlertKind, facts: Option<&'a AlertFacts>, text: &'a str) -> &'a str {
+    let named = facts.map_or_else(|| alert_texts::manual_section(text), |facts| facts.manual.as_deref());
     match kind {
         AlertKind::Approval | AlertKind::ApprovalOutcome => "use/change-approval.md#review-a-request",
         AlertKind::BreakGlass => "use/break-glass.md#approve-a-request",
         AlertKind::BreakGlassReview => "use/break-glass.md#review-an-incident",
-        _ => node_domain::guard::manual_section(text).filter(is_section).unwrap_or("operate/emergency.md#what-alerts-mean"),
+        _ => named.unwrap_or("operate/emergency.md#what-alerts-mean"),
     }
 }
 
@@ -45,7 +42,7 @@ impl Notification {
         let cluster = storage_crypto::hex::encode(state.cluster());
         let subject = state.label_text(&alert.subject);
         let text = state.label_text(&alert.text);
-        let manual = manual_of(alert.kind, &alert.text);
+        let manual = manual_of(alert.kind, state.guard().outbox.facts(alert), &alert.text);
         let repeats =
             if alert.count > 1 { format!(", {} times until {}", alert.count, format_time(alert.last)) } else { String::new() };
         let open = url.as_ref().map(|url| format!("open     {url}\n")).unwrap_or_default();
@@ -94,9 +91,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_section_in_the_facts_applies_whatever_the_text_says() {
+        let facts = AlertFacts { manual: Some("use/expiry.md#notices".into()), secrets: Vec::new() };
+        for text in ["see the manual", "typed (manual: operate/a.md)"] {
+            assert_eq!(manual_of(AlertKind::Expiry, Some(&facts), text), "use/expiry.md#notices");
+        }
+    }
+
+    #[test]
     fn an_alert_leads_to_the_manual() {
-        assert_eq!(manual_of(AlertKind::BreakGlass, "Reason: (manual: operate/a.md)"), "use/break-glass.md#approve-a-request");
-        let manual_of = |text| manual_of(AlertKind::Node, text);
+        assert_eq!(
+            manual_of(AlertKind::BreakGlass, None, "Reason: (manual: operate/a.md)"),
+            "use/break-glass.md#approve-a-request"
+        );
+        let manual_of = |text| manual_of(AlertKind::Node, None, text);
         assert_eq!(manual_of("typed (manual: https://example.com)"), "operate/emergency.md#what-alerts-mean");
         assert_eq!(manual_of("no room (manual: operate/alerts.md#a-disk-fills-up)"), "operate/alerts.md#a-disk-fills-up");
         assert_eq!(manual_of("ana (a user) is locked"), "operate/emergency.md#what-alerts-mean");

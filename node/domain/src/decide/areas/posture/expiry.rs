@@ -6,7 +6,7 @@ use crate::areas::posture::limits::NOTICE_SECRETS_MAX;
 use crate::areas::posture::{PostureEvent, Stage};
 use crate::decide::guard::alerts::printable;
 use crate::decide::{CommandReply, Context, DecideResult, alert};
-use crate::guard::{AlertKind, Severity, with_manual};
+use crate::guard::{AlertKind, AlertMessage, Severity, with_manual};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
 use crate::policy::vault_settings::is_setting;
@@ -97,7 +97,7 @@ fn owner_label(owner: &str) -> String {
     format!("owner {}", limits::truncate(label, OWNER_BYTES_MAX))
 }
 
-fn notice_text(environment: &EnvironmentName, owner: &str, stage: Stage, due: &[&Secret]) -> String {
+fn notice_text(environment: &EnvironmentName, owner: &str, stage: Stage, due: &[&Secret]) -> AlertMessage {
     let names: Vec<&str> = due.iter().take(NAMED_MAX).map(|secret| secret.path.as_str()).collect();
     let names = limits::truncate(names.join(", "), NAMES_BYTES_MAX);
     let more = if due.len() > NAMED_MAX { format!(" and {} more", due.len() - NAMED_MAX) } else { String::new() };

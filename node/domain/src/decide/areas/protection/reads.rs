@@ -191,5 +191,6 @@ fn finding(rule: RuleKind, state: &State, context: &Context, token: &Token, inde
         text: String::new(),
         principal: (!state.is_break_glass(token)).then(|| token.principal.clone()),
         environment: EnvironmentName::parse(environment).ok(),
+        counts_replicas: false,
     }
 }

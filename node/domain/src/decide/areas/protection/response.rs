@@ -7,7 +7,7 @@ use crate::areas::protection::measure_path;
 use crate::areas::protection::{Action, ESCALATIONS_MAX, Escalation, Finding, Measure, ProtectionEvent, RuleKind};
 use crate::decide::alert;
 use crate::event::Event;
-use crate::guard::{AlertKind, GuardEvent, Severity, with_manual};
+use crate::guard::{AlertKind, AlertMessage, Severity, with_manual};
 use crate::ids::Stamp;
 use crate::limits;
 use crate::state::State;
@@ -26,7 +26,10 @@ pub(super) fn finding_records(state: &State, now: Stamp, first: u64, finding: Fi
     if finding.is_informational() {
         let subject = format!("{} by replicas: {}", finding.rule.word(), finding.subject);
         let raised = alert(state, AlertKind::Anomaly, Severity::Note, &subject, finding.text.as_str());
-        let detected = to_event(ProtectionEvent::Detected { finding: Arc::new(finding), escalation: None });
+        let detected = to_event(ProtectionEvent::Detected {
+            finding: Arc::new(Finding { counts_replicas: false, ..finding }),
+            escalation: None,
+        });
         return std::iter::once(detected).chain(raised).collect();
     }
     let plan = Plan::new(state, now, first + 1, &finding, &rule.actions);
@@ -38,8 +41,8 @@ pub(super) fn finding_records(state: &State, now: Stamp, first: u64, finding: Fi
     let topic =
         limits::truncate(format!("{}: {}", finding.rule.word(), finding.subject), limits::ALERT_SUBJECT_BYTES_MAX - suffix.len());
     let raised = alert(state, kind, severity, &format!("{topic}{suffix}"), plan.text(&finding.text));
-    let is_new = matches!(&raised, Some(Event::Guard(GuardEvent::AlertRaised { subject, .. }))
-        if state.guard.outbox.find_duplicate(kind, subject, now).is_none());
+    let is_unseen = |(kind, subject)| state.guard.outbox.find_duplicate(kind, subject, now).is_none();
+    let is_new = matches!(&raised, Some(Event::Guard(event)) if event.alert_key().is_some_and(is_unseen));
     if !is_new && finding.rule.is_decided_with_read() {
         // A client can repeat these as fast as it likes. Its read or denial has a record already.
         return raised.into_iter().filter(|_| finding.rule == RuleKind::Canary).collect();
@@ -93,7 +96,7 @@ impl Plan {
         Plan { measures, withheld, alert }
     }
 
-    fn text(&self, explanation: &str) -> String {
+    fn text(&self, explanation: &str) -> AlertMessage {
         let imposed = self.measures.iter().map(|measure| {
             let id = measure.id;
             let time = single_unit(measure.ends.as_ms() - measure.begins.as_ms());

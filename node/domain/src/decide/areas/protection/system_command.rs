@@ -75,7 +75,11 @@ pub(in crate::decide::areas) fn system_command(
         ProtectionSystemCommand::Report(finding) if state.needs_report(finding) => {
             response::finding_records(state, now, state.revision.0 + 1, Finding::clone(finding))
         }
-        ProtectionSystemCommand::Report(finding) => {
+        ProtectionSystemCommand::ReportReplicas(finding) if state.needs_report(finding) => {
+            let finding = Finding { counts_replicas: true, ..Finding::clone(finding) };
+            response::finding_records(state, now, state.revision.0 + 1, finding)
+        }
+        ProtectionSystemCommand::Report(finding) | ProtectionSystemCommand::ReportReplicas(finding) => {
             return Err(Rejection::not_found("unreported finding at record", finding.record));
         }
         ProtectionSystemCommand::Escalate { alert } => match protection.escalation(*alert) {

@@ -5,8 +5,8 @@ use crate::golden::assert_golden;
 use crate::golden::hex;
 use node_domain::Event;
 use node_domain::guard::{
-    CharacterClasses, Difference, DifferenceKind, EnvironmentChange, GuardEvent, Promotion, PromotionItem, PromotionState, Reuse,
-    Sink, ValueRule,
+    AlertFacts, CharacterClasses, Difference, DifferenceKind, EnvironmentChange, GuardEvent, Promotion, PromotionItem,
+    PromotionState, Reuse, Sink, ValueRule,
 };
 use node_domain::ids::{RuleName, Stamp};
 use node_domain::policy::PathPattern;
@@ -33,6 +33,7 @@ fn name(event: &GuardEvent) -> &'static str {
         GuardEvent::RuleDeleted { .. } => "RuleDeleted",
         GuardEvent::PromotionMakersNoted { .. } => "PromotionMakersNoted",
         GuardEvent::SinkRouted { .. } => "SinkRouted",
+        GuardEvent::AlertRaisedWithFacts { .. } => "AlertRaisedWithFacts",
     }
 }
 
@@ -116,6 +117,13 @@ fn events() -> Vec<GuardEvent> {
             makers: vec![principal("root"), principal("zoe")],
         },
         GuardEvent::SinkRouted { name: sink_name("chat"), kinds: vec![AlertKind::Violation, AlertKind::Lease] },
+        GuardEvent::AlertRaisedWithFacts {
+            kind: AlertKind::Rotation,
+            severity: Severity::Critical,
+            subject: "s".into(),
+            text: "t".into(),
+            facts: Box::new(AlertFacts { manual: Some("m".into()), secrets: vec![path("p")] }),
+        },
     ]
 }
 

@@ -1,5 +1,6 @@
 //! The guard module: alerts, environment isolation, promotions and value rules.
 
+mod alert_facts;
 mod alerts;
 mod approvals;
 pub(super) mod comparisons;

@@ -61,6 +61,7 @@ fn the_bytes_of_protection_events_and_rows_never_change() {
     let rule_kind = RuleKind::Volume;
     let text = "t".to_owned();
     let finding = Arc::new(Finding {
+        counts_replicas: false,
         rule: rule_kind,
         record: 1,
         at: Stamp(2),

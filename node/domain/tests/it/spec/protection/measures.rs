@@ -135,3 +135,18 @@ fn a_finding_that_a_new_leader_reports_again_is_refused() {
         given([secrets_added(), done(report_at_record(5))]).when("root", report_at_record(5)).then_fails_with("does not exist");
     world.when("root", report_at_record(6)).then_is_done();
 }
+
+#[test]
+fn a_finding_that_counts_replicas_is_a_note_whatever_its_text_says() {
+    let severity = |command: fn(Box<Finding>) -> ProtectionSystemCommand, text: &'static str| {
+        let report = system_command(move |world| {
+            let found = finding(RuleKind::SecretReads, world.state.revision().0, world, None);
+            command(Box::new(Finding { text: text.to_owned(), ..found }))
+        });
+        let world = given([secrets_added()]).when("nobody", report).then_is_done();
+        world.state.guard().outbox.alerts().next_back().unwrap().severity.word()
+    };
+    assert_eq!(severity(ProtectionSystemCommand::ReportReplicas, "many readers"), "note");
+    assert_eq!(severity(ProtectionSystemCommand::Report, "many readers"), "warning");
+    assert_eq!(severity(ProtectionSystemCommand::Report, "counting every replica, 1001 reads"), "note");
+}

@@ -131,7 +131,16 @@ fn remove_canary(secret_path: &str) -> Request {
 fn finding(rule: RuleKind, record: u64, world: &World, who: Option<&str>) -> Finding {
     let subject = who.unwrap_or("production:app/a").to_owned();
     let text = "it did too much".to_owned();
-    Finding { rule, record, at: world.now, subject, text, principal: who.map(principal), environment: Some(environment(HOME)) }
+    Finding {
+        rule,
+        record,
+        at: world.now,
+        subject,
+        text,
+        principal: who.map(principal),
+        environment: Some(environment(HOME)),
+        counts_replicas: false,
+    }
 }
 
 /// The detector reports a finding at the newest record.
