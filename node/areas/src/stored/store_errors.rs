@@ -1,25 +1,12 @@
-//! Reads the facts in the errors of scans and copies.
+//! Reads scans and copies that have their facts only in their error.
 
-use node_domain::areas::stores::StoreCopy;
+use node_domain::areas::stores::{ScanGaps, StoreCopy};
 
-/// Ends the error for a rejected backup value. It persists until that value changes, unlike a failure of the primary store.
-pub(crate) const NOT_USED: &str = ", which is not used";
 /// Starts the error of a scan that skipped names. The list of unlisted folders may follow, after a semicolon.
-pub(crate) const NAMES_SKIPPED: &str = "names that cannot be paths in Holdfast were skipped";
+const NAMES_SKIPPED: &str = "names that cannot be paths in Holdfast were skipped";
 const FOLDERS_UNLISTED: &str = "folders could not be listed";
-/// Names that the error of a scan quotes.
-const QUOTED_MAX: usize = 3;
 
-/// What a scan left out, although it covered the rest of the store.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct ScanGaps {
-    pub(crate) skipped_name_count: u64,
-    pub(crate) unlisted_folder_count: u64,
-    /// The prefixes of those that the error quotes in full and without escapes.
-    pub(crate) unlisted_folders: Vec<String>,
-}
-
-/// A list that [`quote`] wrote.
+/// A list of names in an error, with their total number.
 #[derive(Default)]
 struct QuotedList<'a> {
     count: u64,
@@ -31,21 +18,10 @@ struct QuotedList<'a> {
 
 /// Whether the copy's error reports that the backup store's value was rejected.
 pub(crate) fn is_backup_value_rejected(copy: &StoreCopy) -> bool {
-    copy.error.ends_with(NOT_USED)
+    copy.error.ends_with(", which is not used")
 }
 
-/// Writes a list of names into the error of a scan. `None` if there are no names.
-pub(crate) fn quote(what: &str, names: &[String]) -> Option<String> {
-    (!names.is_empty()).then(|| format!("{what} ({} in all): {:?}", names.len(), &names[..names.len().min(QUOTED_MAX)]))
-}
-
-/// Writes the prefixes of the folders that a scan could not list. `None` if there are none.
-pub(crate) fn quote_unlisted<'a>(prefixes: impl Iterator<Item = &'a str>) -> Option<String> {
-    let patterns: Vec<String> = prefixes.map(|prefix| format!("{prefix}*")).collect();
-    quote(FOLDERS_UNLISTED, &patterns)
-}
-
-/// Reads the gaps from a scan's error, which is all that is stored of them. Any other error has none.
+/// Reads the gaps from a scan's error. Any other error has none. Only folders that it quotes in full and without escapes are named.
 pub(crate) fn scan_gaps(error: &str) -> ScanGaps {
     let skipped = parse_quoted(NAMES_SKIPPED, error).unwrap_or_default();
     let rest = skipped.rest.strip_prefix("]; ").unwrap_or(error);
@@ -92,8 +68,6 @@ mod tests {
     fn the_gaps_of_a_scan_are_read_from_its_stored_error() {
         let skipped = r#"names that cannot be paths in Holdfast were skipped (2 in all): ["a\"]; b*", "c\\"]"#;
         let unlisted = r#"folders could not be listed (4 in all): ["*", "a\tb/*", "c/*"]"#;
-        assert_eq!(quote(NAMES_SKIPPED, &["a\"]; b*".to_owned(), "c\\".to_owned()]).unwrap(), skipped);
-        assert_eq!(quote_unlisted(["", "a\tb/", "c/", "d/"].into_iter()).unwrap(), unlisted);
         assert_eq!(scan_gaps(skipped), gaps(2, 0, &[]));
         assert_eq!(scan_gaps(&format!("{unlisted}: denied")), gaps(0, 4, &["", "c/"]));
         assert_eq!(scan_gaps(&format!("{skipped}; {unlisted}: denied")), gaps(2, 4, &["", "c/"]));

@@ -29,3 +29,5 @@ pub const COPY_DISPLACED_MAX: usize = 8;
 pub const COPY_ALERTS_MAX: usize = 20;
 /// A store's error message is cut to this length.
 pub const STORE_ERROR_BYTES_MAX: usize = 512;
+/// Most names from a store that the record of a scan quotes in one list.
+pub const SCAN_NAMES_MAX: usize = 3;

@@ -1,7 +1,7 @@
 //! The status of a route. A store is `in-sync` only after it has confirmed at least one secret.
 
 use super::views;
-use crate::stored::store_errors::scan_gaps;
+use crate::stored::store_errors;
 use crate::stores::client::{credential_written, kind_of};
 use crate::stores::metrics::lag_ms;
 use crate::stores::names::remote_prefix;
@@ -32,7 +32,9 @@ pub(super) fn status_of(
         let error = store.outage.as_ref().map(|outage| &outage.error).or(scan.map(|scan| &scan.error));
         let breaker = if store.is_paused { v1::BreakerState::Paused } else { views::breaker(store) };
         let is_changed = is_store_changed(route, store, credential_written(state, environment, store));
-        let gaps = error.map(|error| scan_gaps(error)).unwrap_or_default();
+        let gaps = scan.filter(|_| store.outage.is_none()).map_or_default(|scan| {
+            env.scan_gaps(route, &store.name).cloned().unwrap_or_else(|| store_errors::scan_gaps(&scan.error))
+        });
         let status = v1::RouteStoreStatus {
             store: store.name.to_string(),
             state: state_in(env, route, store, is_changed, if route.direction == Direction::Pull { &primary } else { &progress })

@@ -110,7 +110,7 @@ impl Lane {
             }
         }
         while !self.links.is_empty() && self.batches.len() <= BATCHES_MAX && self.start_batch(&view) {}
-        for scanned in self.scans.complete(&self.key.0) {
+        for scanned in self.scans.complete(&view, &self.key.0) {
             self.leader.record(scanned).await;
         }
         // Only the primary store's lane records the removal of a route.

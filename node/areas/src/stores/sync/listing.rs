@@ -1,12 +1,12 @@
 //! Lists the names of a pull route in a store, and maps them to paths.
 
 use super::link::{Link, error};
-use crate::stored::store_errors::{NAMES_SKIPPED, quote, quote_unlisted};
 use crate::stores::client::primary_kind;
 use crate::stores::names::{counterpart, pulled_path};
 use node_adapters::stores::{DeniedFolder, ErrorKind, StoreError, StoreKind};
-use node_domain::areas::stores::{EnvironmentStores, Route};
+use node_domain::areas::stores::{EnvironmentStores, Route, ScanGaps};
 use node_domain::ids::SecretPath;
+use node_domain::limits;
 use std::collections::{HashMap, HashSet};
 
 /// Bounds a listing that never stops returning pages.
@@ -15,6 +15,13 @@ const NAMES_MAX: usize = 1_000_000;
 
 /// The secrets to compare, with the name under which the store listed them.
 pub(super) type Paths = HashMap<SecretPath, Option<String>>;
+
+/// What a scan could not cover. Both fields are empty if all went well.
+pub(super) struct Problems {
+    /// For people.
+    pub(super) error: String,
+    pub(super) gaps: ScanGaps,
+}
 
 #[derive(Default)]
 pub(super) struct RemoteNames {
@@ -63,8 +70,8 @@ impl RemoteNames {
         Ok(self)
     }
 
-    /// Returns the paths that were listed now or pulled before, and a description of skipped names and denied folders.
-    pub(super) fn into_paths(self, stores: &EnvironmentStores, route: &Route, link: &Link) -> (Paths, String) {
+    /// Returns the paths that were listed now or pulled before, and the skipped names and denied folders.
+    pub(super) fn into_paths(self, stores: &EnvironmentStores, route: &Route, link: &Link) -> (Paths, Problems) {
         let copies = || stores.copies_from(&route.store, "").filter(|copy| copy.route == route.name);
         let mut paths: Paths = copies().map(|copy| (copy.path.clone(), None)).collect();
         // A backup store with a different character set spells known secrets differently. Skip those names, or they would map to
@@ -74,6 +81,7 @@ impl RemoteNames {
         let known: HashSet<String> =
             copies().filter(|_| is_backup).map(|copy| counterpart(route, &copy.name, primary, link.kind)).collect();
         let denial = self.denial();
+        let unlisted = self.unlisted();
         let mut skipped = Vec::new();
         for name in self.names.into_iter().filter(|name| !is_backup || !known.contains(&link.kind.existing_prefix(name))) {
             let Some(path) = pulled_path(route, link.kind, &name) else {
@@ -93,21 +101,29 @@ impl RemoteNames {
                 paths.insert(path, Some(name));
             }
         }
-        let problems = [quote(NAMES_SKIPPED, &skipped), denial];
-        (paths, problems.into_iter().flatten().collect::<Vec<_>>().join("; "))
+        let errors = [quote("names that cannot be paths in Holdfast were skipped", &skipped), denial];
+        let error = errors.into_iter().flatten().collect::<Vec<_>>().join("; ");
+        (paths, Problems { error, gaps: ScanGaps { skipped_name_count: skipped.len() as u64, ..unlisted } })
     }
 
     /// Why a backup with these names could not take over. Empty if it has every secret that the route has pulled.
-    pub(super) fn gaps(&self, stores: &EnvironmentStores, route: &Route, link: &Link) -> String {
+    pub(super) fn backup_problems(&self, stores: &EnvironmentStores, route: &Route, link: &Link) -> Problems {
         let listed: HashSet<String> = self.names.iter().map(|name| link.kind.existing_prefix(name)).collect();
         let missing: Vec<String> = required_names(stores, route, link.kind)
             .filter(|name| !listed.contains(name) || self.valueless.contains(name))
             .collect();
-        self.denial().or_else(|| quote("the backup lacks secrets", &missing)).unwrap_or_default()
+        let error = self.denial().or_else(|| quote("the backup lacks secrets", &missing)).unwrap_or_default();
+        Problems { error, gaps: self.unlisted() }
+    }
+
+    fn unlisted(&self) -> ScanGaps {
+        let unlisted_folders = self.denied.iter().take(limits::SCAN_NAMES_MAX).map(|folder| folder.prefix.clone()).collect();
+        ScanGaps { skipped_name_count: 0, unlisted_folder_count: self.denied.len() as u64, unlisted_folders }
     }
 
     fn denial(&self) -> Option<String> {
-        let folders = quote_unlisted(self.denied.iter().map(|folder| folder.prefix.as_str()))?;
+        let patterns: Vec<String> = self.denied.iter().map(|folder| format!("{}*", folder.prefix)).collect();
+        let folders = quote("folders could not be listed", &patterns)?;
         Some(format!("{folders}: {}", self.denied.first()?.error))
     }
 }
@@ -119,4 +135,10 @@ pub(super) fn required_names(stores: &EnvironmentStores, route: &Route, kind: St
         .copies_from(&route.store, "")
         .filter(move |copy| copy.route == route.name && copy.version > 0 && copy.drift.is_none());
     pulled.map(move |copy| counterpart(route, &copy.name, primary, kind))
+}
+
+/// A list of names for the error of a scan. `None` if there are no names.
+fn quote(what: &str, names: &[String]) -> Option<String> {
+    let quoted = &names[..names.len().min(limits::SCAN_NAMES_MAX)];
+    (!names.is_empty()).then(|| format!("{what} ({} in all): {quoted:?}", names.len()))
 }

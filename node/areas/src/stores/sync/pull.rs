@@ -3,7 +3,7 @@
 use super::job::{Job, Outcome, inconsistent, invalid};
 use super::link::is_outage;
 use super::value::Plaintext;
-use crate::stored::store_errors::{NOT_USED, is_backup_value_rejected};
+use crate::stored::store_errors;
 use crate::stores::client::primary_kind;
 use crate::stores::names::counterpart;
 use node_adapters::stores::{ErrorKind, Secret, StoreError, Version};
@@ -73,7 +73,8 @@ pub(super) async fn pull(job: &Job) -> Outcome {
 async fn from_backup(job: &Job) -> Outcome {
     let link = &job.link;
     let old = &job.copy;
-    let primary = primary_kind(job.view.state.areas().stores.of(&job.environment), &job.route).unwrap_or(link.kind);
+    let stores = job.view.state.areas().stores.of(&job.environment);
+    let primary = primary_kind(stores, &job.route).unwrap_or(link.kind);
     let name = job.listed_name.clone().unwrap_or_else(|| counterpart(&job.route, &old.name, primary, link.kind));
     let unconfirmed = |why: &str| StoreCopy { error: format!("the backup store {} {why}", link.store.name), ..old.clone() };
     if old.drift.is_some() {
@@ -82,7 +83,9 @@ async fn from_backup(job: &Job) -> Outcome {
     let Some(current) = link.describe(&name).await?.state.current().cloned() else {
         return Ok(job.if_changed(CopyStep::Failed, unconfirmed("does not have it")).filter(|_| old.version > 0));
     };
-    if Some(&current.id) == old.other_remote.as_ref() && (old.error.is_empty() || is_backup_value_rejected(old)) {
+    // A rejection persists until the value changes, unlike a failure of the primary store.
+    let is_rejected = stores.is_backup_value_rejected(old) || store_errors::is_backup_value_rejected(old);
+    if Some(&current.id) == old.other_remote.as_ref() && (old.error.is_empty() || is_rejected) {
         return Ok(None);
     }
     let found = link.read(&name, Some(&current.id)).await?.ok_or_else(inconsistent)?;
@@ -91,10 +94,9 @@ async fn from_backup(job: &Job) -> Outcome {
     let is_foreign = old.version == 0 && job.secret.as_ref().is_some_and(|secret| secret.live().is_some());
     if !is_same && (is_older || is_foreign) {
         let why = if is_older { "has an older value" } else { "has another value than Holdfast" };
-        return Ok(Some(job.update(
-            CopyStep::Failed,
-            StoreCopy { other_remote: Some(current.id), ..unconfirmed(&format!("{why}{NOT_USED}")) },
-        )));
+        let step = if job.view.state.has_typed_facts() { CopyStep::BackupValueRejected } else { CopyStep::Failed };
+        let copy = StoreCopy { other_remote: Some(current.id), ..unconfirmed(&format!("{why}, which is not used")) };
+        return Ok(Some(job.update(step, copy)));
     }
     let remote_created_ms = found.version.created_ms.filter(|_| !is_same).unwrap_or(old.remote_created_ms);
     let copy = StoreCopy {

@@ -2,11 +2,11 @@
 //! complete.
 
 use super::link::Link;
-use super::listing::{Paths, RemoteNames, required_names};
+use super::listing::{Paths, Problems, RemoteNames, required_names};
 use crate::stores::names::remote_prefix;
 use node_adapters::stores::StoreError;
 use node_core::engine::View;
-use node_domain::areas::stores::{Direction, EnvironmentStores, Route, Scan, Store, StoresSystemCommand};
+use node_domain::areas::stores::{Direction, EnvironmentStores, Route, Scan, ScanGaps, Store, StoresSystemCommand};
 use node_domain::ids::{EnvironmentName, IdentityName, SecretPath, Stamp};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -26,9 +26,17 @@ struct RunningScan {
     route: Arc<Route>,
     link: Arc<Link>,
     scan: Scan,
+    gaps: ScanGaps,
     is_complete: bool,
     /// The secrets still to be compared, with the name under which the store listed them. `None` until the listing has ended.
     waiting: Option<Paths>,
+}
+
+impl RunningScan {
+    fn set_problems(&mut self, problems: Problems) {
+        self.scan.error = problems.error;
+        self.gaps = problems.gaps;
+    }
 }
 
 /// The scan that is waiting for a path.
@@ -91,7 +99,15 @@ impl Scans {
         let scan = Scan { index: view.state.revision().0, begins: now, ends: now, error: String::new() };
         self.running.insert(
             route.name.clone(),
-            RunningScan { id, route: route.clone(), link: link.clone(), scan, is_complete: true, waiting },
+            RunningScan {
+                id,
+                route: route.clone(),
+                link: link.clone(),
+                scan,
+                gaps: ScanGaps::default(),
+                is_complete: true,
+                waiting,
+            },
         );
         paths
     }
@@ -121,15 +137,25 @@ impl Scans {
         let id = self.last_id;
         let scan = Scan { index, begins: now, ends: now, error: String::new() };
         spawn_listing(id, route, link, required_names(stores, route, link.kind).next(), listings);
-        let running = RunningScan { id, route: route.clone(), link: link.clone(), scan, is_complete: false, waiting: None };
+        let running = RunningScan {
+            id,
+            route: route.clone(),
+            link: link.clone(),
+            scan,
+            gaps: ScanGaps::default(),
+            is_complete: false,
+            waiting: None,
+        };
         self.standby.insert(route.name.clone(), running);
     }
 
     /// Returns the paths to look at: those that were listed, and those that were pulled before.
     pub(super) fn apply_listing(&mut self, stores: &EnvironmentStores, Listing(id, names): Listing) -> Vec<SecretPath> {
         if let Some(running) = self.standby.values_mut().find(|running| running.id == id) {
-            running.scan.error =
-                names.map_or_else(|error| error.to_string(), |names| names.gaps(stores, &running.route, &running.link));
+            match names {
+                Ok(names) => running.set_problems(names.backup_problems(stores, &running.route, &running.link)),
+                Err(error) => running.scan.error = error.to_string(),
+            }
             running.waiting = Some(HashMap::new());
             return Vec::new();
         }
@@ -146,8 +172,8 @@ impl Scans {
                 return Vec::new();
             }
         };
-        let (waiting, error) = names.into_paths(stores, &running.route, &running.link);
-        running.scan.error = error;
+        let (waiting, problems) = names.into_paths(stores, &running.route, &running.link);
+        running.set_problems(problems);
         running.waiting.insert(waiting).keys().cloned().collect()
     }
 
@@ -167,13 +193,17 @@ impl Scans {
     }
 
     /// Removes the scans that have ended, and returns their records.
-    pub(super) fn complete(&mut self, environment: &EnvironmentName) -> Vec<StoresSystemCommand> {
+    pub(super) fn complete(&mut self, view: &View, environment: &EnvironmentName) -> Vec<StoresSystemCommand> {
         let has_ended = |_: &IdentityName, running: &mut RunningScan| running.waiting.as_ref().is_some_and(HashMap::is_empty);
         let ended = self.running.extract_if(has_ended).chain(self.standby.extract_if(has_ended));
-        let records = ended.map(|(route, RunningScan { route: settings, link, scan, is_complete, .. })| {
+        let records = ended.map(|(route, RunningScan { route: settings, link, scan, gaps, is_complete, .. })| {
             let environment = environment.clone();
             let store = link.store.name.clone();
-            StoresSystemCommand::Scanned { environment, route, version: settings.version, store, scan, is_complete }
+            let version = settings.version;
+            if gaps == ScanGaps::default() || !view.state.has_typed_facts() {
+                return StoresSystemCommand::Scanned { environment, route, version, store, scan, is_complete };
+            }
+            StoresSystemCommand::ScannedWithGaps { environment, route, version, store, scan, is_complete, gaps }
         });
         records.collect()
     }

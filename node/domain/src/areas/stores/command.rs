@@ -1,7 +1,8 @@
 //! Client and system commands for stores and routes.
 
 use super::{
-    CopyStep, Keep, ROUTES_FOLDER, Route, STORES_FOLDER, Scan, Store, StoreCopy, route_path, store_path, store_principal,
+    CopyStep, Keep, ROUTES_FOLDER, Route, STORES_FOLDER, Scan, ScanGaps, Store, StoreCopy, route_path, store_path,
+    store_principal,
 };
 use crate::areas::Described;
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName, SecretPath};
@@ -113,6 +114,16 @@ pub enum StoresSystemCommand {
         environment: EnvironmentName,
         route: IdentityName,
     },
+    /// Like `Scanned`, for a scan that left something out. It needs [`State::has_typed_facts`](crate::State::has_typed_facts).
+    ScannedWithGaps {
+        environment: EnvironmentName,
+        route: IdentityName,
+        version: u64,
+        store: IdentityName,
+        scan: Scan,
+        is_complete: bool,
+        gaps: ScanGaps,
+    },
 }
 
 /// The next state of one copy.
@@ -197,7 +208,9 @@ impl Described for StoresSystemCommand {
                 let operation = updates.first().map_or(Operation::SyncConfirm, |update| update.step.operation());
                 (operation, environment, store_path(store.as_str()))
             }
-            C::Scanned { environment, route, .. } => (Operation::RouteScanned, environment, route_path(route.as_str())),
+            C::Scanned { environment, route, .. } | C::ScannedWithGaps { environment, route, .. } => {
+                (Operation::RouteScanned, environment, route_path(route.as_str()))
+            }
             C::Removed { environment, route } => (Operation::RouteRemoved, environment, route_path(route.as_str())),
         };
         (operation, environment.to_string(), subject)

@@ -1,7 +1,7 @@
 //! The stores, routes and copies of one environment, and the routing and sync status derived from them.
 
-use super::state::{CopyRows, RouteRows, StoreRows};
-use super::{CopyState, Direction, Route, StoreCopy};
+use super::state::{CopyRows, GapRows, RejectionRows, RouteRows, StoreRows};
+use super::{CopyState, Direction, Route, ScanGaps, StoreCopy};
 use crate::cached::Cached;
 use crate::ids::{EnvironmentName, IdentityName, SecretPath, Stamp};
 use crate::limits;
@@ -29,6 +29,10 @@ pub struct EnvironmentStores {
     pub(super) copies: OrdMap<IdentityName, Copies>,
     /// Invariant: store and path of the copies that have drifted or failed.
     pub(super) problems: OrdSet<(IdentityName, SecretPath)>,
+    /// By route and store. Invariant: each belongs to the route's last scan of that store.
+    pub(super) gaps: Table<GapRows>,
+    /// Store and path of the copies whose error is that the backup store's value was rejected.
+    pub(super) rejections: Table<RejectionRows>,
     /// In the environment of the Vault API, only the secrets of its mounts can be routed. The rest are settings.
     pub(super) has_settings: bool,
 }
@@ -71,6 +75,18 @@ impl EnvironmentStores {
     #[must_use]
     pub fn copy(&self, store: &IdentityName, path: &SecretPath) -> Option<&Arc<StoreCopy>> {
         self.copies.get(store)?.get(path)
+    }
+
+    /// What the last scan of a route left out in one store. `None` if nothing, or if that was stored only in the scan's error.
+    #[must_use]
+    pub fn scan_gaps(&self, route: &Route, store: &IdentityName) -> Option<&ScanGaps> {
+        self.gaps.get(&(route.name.clone(), store.clone())).map(Arc::as_ref)
+    }
+
+    /// Whether the copy's error was recorded as [`CopyStep::BackupValueRejected`](super::CopyStep::BackupValueRejected).
+    #[must_use]
+    pub fn is_backup_value_rejected(&self, copy: &StoreCopy) -> bool {
+        self.rejections.contains_key(&(copy.store.clone(), copy.path.clone()))
     }
 
     /// The rows of one store from the path `start` on, in order.

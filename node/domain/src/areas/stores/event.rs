@@ -1,8 +1,8 @@
 //! Store, route and copy events. Each contains the whole new row.
 
-use super::{Route, Store, StoreCopy};
+use super::{Route, ScanGaps, Store, StoreCopy};
 use crate::areas::Recorded;
-use crate::ids::EnvironmentName;
+use crate::ids::{EnvironmentName, IdentityName};
 use crate::operation::Operation;
 use crate::record::AuditTarget;
 use proto_record::codec;
@@ -37,6 +37,14 @@ pub enum StoresEvent {
         environment: EnvironmentName,
         subject: String,
         copies: Vec<Arc<StoreCopy>>,
+    },
+    /// Like `Route` with the step `Scanned`, for a scan of `store` that left something out.
+    ScannedWithGaps {
+        environment: EnvironmentName,
+        subject: String,
+        route: Arc<Route>,
+        store: IdentityName,
+        gaps: Arc<ScanGaps>,
     },
 }
 
@@ -96,6 +104,9 @@ pub enum CopyStep {
     RotationStarted,
     /// The store did not rotate.
     RotationFailed,
+    /// Like `Failed`, because the backup store's value is not used. It needs
+    /// [`State::has_typed_facts`](crate::State::has_typed_facts).
+    BackupValueRejected,
 }
 
 impl CopyStep {
@@ -105,7 +116,7 @@ impl CopyStep {
             CopyStep::Confirmed => Operation::SyncConfirm,
             CopyStep::Pulled => Operation::SyncPull,
             CopyStep::Drifted => Operation::SyncDrift,
-            CopyStep::Failed | CopyStep::RotationFailed => Operation::SyncFail,
+            CopyStep::Failed | CopyStep::BackupValueRejected | CopyStep::RotationFailed => Operation::SyncFail,
             CopyStep::ResolutionRequested => Operation::RouteResolve,
             CopyStep::Resolved | CopyStep::DeletionAccepted => Operation::SyncResolve,
             CopyStep::Removed | CopyStep::Released => Operation::SyncRemove,
@@ -124,7 +135,8 @@ impl StoresEvent {
         let (StoresEvent::Store { environment, .. }
         | StoresEvent::Route { environment, .. }
         | StoresEvent::Copy { environment, .. }
-        | StoresEvent::Sending { environment, .. }) = self;
+        | StoresEvent::Sending { environment, .. }
+        | StoresEvent::ScannedWithGaps { environment, .. }) = self;
         environment
     }
 }
@@ -152,6 +164,7 @@ impl Recorded for StoresEvent {
             },
             StoresEvent::Copy { step, .. } => step.operation(),
             StoresEvent::Sending { .. } => Operation::SyncSend,
+            StoresEvent::ScannedWithGaps { .. } => Operation::RouteScanned,
         }
     }
 
@@ -162,7 +175,8 @@ impl Recorded for StoresEvent {
             }
             StoresEvent::Store { environment, subject, .. }
             | StoresEvent::Route { environment, subject, .. }
-            | StoresEvent::Sending { environment, subject, .. } => {
+            | StoresEvent::Sending { environment, subject, .. }
+            | StoresEvent::ScannedWithGaps { environment, subject, .. } => {
                 AuditTarget { environment: environment.as_str(), ..AuditTarget::system(subject) }
             }
         }
@@ -181,12 +195,12 @@ impl Recorded for StoresEvent {
                 copy.digests = Vec::new();
             }
             StoresEvent::Sending { copies, .. } => copies.clear(),
-            StoresEvent::Store { .. } | StoresEvent::Route { .. } => return false,
+            StoresEvent::Store { .. } | StoresEvent::Route { .. } | StoresEvent::ScannedWithGaps { .. } => return false,
         }
         true
     }
 
-    /// The error messages from stores.
+    /// The error messages and folder names from stores.
     fn texts(&mut self) -> Vec<&mut String> {
         match self {
             StoresEvent::Store { store, .. } => Arc::make_mut(store).outage.iter_mut().map(|outage| &mut outage.error).collect(),
@@ -198,6 +212,10 @@ impl Recorded for StoresEvent {
                 copy.rotation.failure.iter_mut().map(|(_, error)| error).chain([&mut copy.error]).collect()
             }
             StoresEvent::Sending { .. } => Vec::new(),
+            StoresEvent::ScannedWithGaps { route, gaps, .. } => {
+                let errors = Arc::make_mut(route).status.scans.values_mut().map(|scan| &mut scan.error);
+                errors.chain(&mut Arc::make_mut(gaps).unlisted_folders).collect()
+            }
         }
     }
 }

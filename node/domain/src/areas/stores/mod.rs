@@ -12,6 +12,6 @@ pub use command::{CopyUpdate, RouteAction, StoresCommand, StoresSystemCommand, U
 pub use copy::{CopyState, Drift, DriftKind, Keep, NativeRotation, StoreCopy};
 pub use environment::{EnvironmentStores, Freshness, Progress};
 pub use event::{CopyStep, RouteStep, StoreStep, StoresEvent};
-pub use route::{Direction, OnDelete, OnDrift, ROUTES_FOLDER, Route, RouteStatus, Scan, route_path};
+pub use route::{Direction, OnDelete, OnDrift, ROUTES_FOLDER, Route, RouteStatus, Scan, ScanGaps, route_path};
 pub use state::{Stores, StoresRow};
 pub use store::{Outage, STORES_FOLDER, Store, StoreKind, store_path, store_principal};

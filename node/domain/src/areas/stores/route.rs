@@ -107,6 +107,17 @@ pub struct Scan {
     pub error: String,
 }
 
+/// What a scan left out, although it covered the rest of the store.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ScanGaps {
+    /// Names that cannot be paths in Holdfast.
+    pub skipped_name_count: u64,
+    /// Folders that the store did not permit it to list.
+    pub unlisted_folder_count: u64,
+    /// The prefixes of up to `limits::SCAN_NAMES_MAX` of those folders.
+    pub unlisted_folders: Vec<String>,
+}
+
 impl Route {
     /// Its primary store, then its backup.
     pub fn stores(&self) -> impl Iterator<Item = &IdentityName> {

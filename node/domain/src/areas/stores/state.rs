@@ -1,6 +1,9 @@
 //! The state of stores, and how events change it.
 
-use super::{EnvironmentStores, Route, RouteStep, Store, StoreCopy, StoreStep, StoresCommand, StoresEvent, StoresSystemCommand};
+use super::{
+    CopyStep, EnvironmentStores, Route, RouteStep, ScanGaps, Store, StoreCopy, StoreStep, StoresCommand, StoresEvent,
+    StoresSystemCommand,
+};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, IdentityName, SecretPath};
 use crate::record::{Digest, RecordContext};
@@ -23,6 +26,10 @@ pub enum StoresRow {
     Store(EnvironmentName, Arc<Store>),
     Route(EnvironmentName, Arc<Route>),
     Copy(EnvironmentName, Arc<StoreCopy>),
+    /// A route, one of its stores, and what the last scan left out there.
+    ScanGaps(EnvironmentName, IdentityName, IdentityName, Arc<ScanGaps>),
+    /// The store and path of a copy whose error is that the backup store's value was rejected.
+    BackupValueRejected(EnvironmentName, IdentityName, SecretPath),
 }
 
 schemas! {
@@ -31,6 +38,12 @@ schemas! {
     pub RouteRows = |env: &EnvironmentName, _: &IdentityName, route: &Arc<Route>| StoresRow::Route(env.clone(), route.clone());
     pub(super) CopyRows = |env: &EnvironmentName, _: &SecretPath, copy: &Arc<StoreCopy>| {
         StoresRow::Copy(env.clone(), copy.clone())
+    };
+    pub(super) GapRows = |env: &EnvironmentName, key: &(IdentityName, IdentityName), gaps: &Arc<ScanGaps>| {
+        StoresRow::ScanGaps(env.clone(), key.0.clone(), key.1.clone(), gaps.clone())
+    };
+    pub(super) RejectionRows = |env: &EnvironmentName, key: &(IdentityName, SecretPath), _: &()| {
+        StoresRow::BackupValueRejected(env.clone(), key.0.clone(), key.1.clone())
     };
 }
 
@@ -88,7 +101,11 @@ impl Stores {
     }
 
     fn put(&mut self, row: StoresRow, digest: &mut Digest) {
-        let (StoresRow::Store(environment, _) | StoresRow::Route(environment, _) | StoresRow::Copy(environment, _)) = &row;
+        let (StoresRow::Store(environment, _)
+        | StoresRow::Route(environment, _)
+        | StoresRow::Copy(environment, _)
+        | StoresRow::ScanGaps(environment, ..)
+        | StoresRow::BackupValueRejected(environment, ..)) = &row;
         let env = self.environments.entry(environment.clone()).or_insert_with(|| EnvironmentStores::new(environment));
         match row {
             StoresRow::Store(environment, store) => {
@@ -101,6 +118,9 @@ impl Stores {
             }
             StoresRow::Copy(environment, copy) => {
                 let key = (copy.store.clone(), copy.path.clone());
+                if env.copy(&copy.store, &copy.path).is_some_and(|old| old.error != copy.error) {
+                    env.rejections.remove_in(&environment, &key, digest);
+                }
                 if copy.has_problem() {
                     env.problems.insert(key);
                 } else {
@@ -108,13 +128,21 @@ impl Stores {
                 }
                 env.copies.entry(copy.store.clone()).or_default().put_in(&environment, copy.path.clone(), copy, digest);
             }
+            StoresRow::ScanGaps(environment, route, store, gaps) => {
+                env.gaps.put_in(&environment, (route, store), gaps, digest);
+            }
+            StoresRow::BackupValueRejected(environment, store, path) => {
+                env.rejections.put_in(&environment, (store, path), (), digest);
+            }
         }
     }
 
     fn drop_copy(&mut self, environment: &EnvironmentName, copy: &StoreCopy, digest: &mut Digest) -> Result<(), &'static str> {
         let env = self.environments.get_mut(environment).ok_or("its environment has no store")?;
         let old = env.copies.get_mut(&copy.store).and_then(|copies| copies.remove_in(environment, &copy.path, digest));
-        env.problems.remove(&(copy.store.clone(), copy.path.clone()));
+        let key = (copy.store.clone(), copy.path.clone());
+        env.problems.remove(&key);
+        env.rejections.remove_in(environment, &key, digest);
         old.map(drop).ok_or("its copy does not exist")
     }
 
@@ -145,6 +173,13 @@ impl Stores {
                 self.drop_copy(environment, copy, digest)?;
             }
         }
+        if let Some((env, old)) = self.environments.get_mut(environment).zip(before.routes.get(&route.name)) {
+            for (store, scan) in &old.status.scans {
+                if is_deleted || route.status.scans.get(store) != Some(scan) {
+                    env.gaps.remove_in(environment, &(route.name.clone(), store.clone()), digest);
+                }
+            }
+        }
         if !is_deleted {
             self.put(StoresRow::Route(environment.clone(), route.clone()), digest);
             return Ok(());
@@ -172,7 +207,16 @@ impl Area for Stores {
             StoresEvent::Store { store, .. } => self.put(StoresRow::Store(environment.clone(), store.clone()), digest),
             StoresEvent::Route { step, route, .. } => self.fold_route(environment, *step, route, digest)?,
             StoresEvent::Copy { step, copy, .. } if step.drops_row() => self.drop_copy(environment, copy, digest)?,
-            StoresEvent::Copy { copy, .. } => self.put(StoresRow::Copy(environment.clone(), copy.clone()), digest),
+            StoresEvent::Copy { step, copy, .. } => {
+                self.put(StoresRow::Copy(environment.clone(), copy.clone()), digest);
+                if *step == CopyStep::BackupValueRejected {
+                    self.put(StoresRow::BackupValueRejected(environment.clone(), copy.store.clone(), copy.path.clone()), digest);
+                }
+            }
+            StoresEvent::ScannedWithGaps { route, store, gaps, .. } => {
+                self.fold_route(environment, RouteStep::Scanned, route, digest)?;
+                self.put(StoresRow::ScanGaps(environment.clone(), route.name.clone(), store.clone(), gaps.clone()), digest);
+            }
             StoresEvent::Sending { copies, .. } => {
                 copies.iter().for_each(|copy| self.put(StoresRow::Copy(environment.clone(), copy.clone()), digest));
             }
@@ -184,7 +228,15 @@ impl Area for Stores {
         self.environments.iter().flat_map(|(environment, env)| {
             let stores = env.stores.values().map(|store| StoresRow::Store(environment.clone(), store.clone()));
             let routes = env.routes.values().map(|route| StoresRow::Route(environment.clone(), route.clone()));
-            stores.chain(routes).chain(env.all_copies().map(|copy| StoresRow::Copy(environment.clone(), copy.clone())))
+            let copies = env.all_copies().map(|copy| StoresRow::Copy(environment.clone(), copy.clone()));
+            let gaps = env.gaps.iter().map(|((route, store), gaps)| {
+                StoresRow::ScanGaps(environment.clone(), route.clone(), store.clone(), gaps.clone())
+            });
+            let rejections = env
+                .rejections
+                .keys()
+                .map(|(store, path)| StoresRow::BackupValueRejected(environment.clone(), store.clone(), path.clone()));
+            stores.chain(routes).chain(copies).chain(gaps).chain(rejections)
         })
     }
 

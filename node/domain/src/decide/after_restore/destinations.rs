@@ -27,6 +27,7 @@ impl Restore<'_> {
                 })
             }
             StoresEvent::Copy { .. } | StoresEvent::Sending { .. } => Lost,
+            StoresEvent::ScannedWithGaps { .. } => Ignore,
         }
     }
 

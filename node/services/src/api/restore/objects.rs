@@ -140,7 +140,7 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         | AreaRow::People(_)
         | AreaRow::Scim(ScimRow::User(_))
         | AreaRow::Exposures(_)
-        | AreaRow::Stores(StoresRow::Copy(..))
+        | AreaRow::Stores(StoresRow::Copy(..) | StoresRow::ScanGaps(..) | StoresRow::BackupValueRejected(..))
         | AreaRow::Pipelines(PipelinesRow::Run(_))
         | AreaRow::AuditStreams(AuditStreamsRow::CursorRecords(..))
         | AreaRow::Posture(PostureRow::Notice(..) | PostureRow::Cycle(_))

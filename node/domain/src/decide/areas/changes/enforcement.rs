@@ -198,9 +198,11 @@ impl Check<'_> {
             {
                 self.check_write(environment, &copy.path, Some(&Exception::Route(copy.route.clone())))
             }
-            StoresEvent::Route { .. } | StoresEvent::Copy { .. } | StoresEvent::Store { .. } | StoresEvent::Sending { .. } => {
-                Ok(())
-            }
+            StoresEvent::Route { .. }
+            | StoresEvent::Copy { .. }
+            | StoresEvent::Store { .. }
+            | StoresEvent::Sending { .. }
+            | StoresEvent::ScannedWithGaps { .. } => Ok(()),
         }
     }
 

@@ -1,8 +1,13 @@
 //! What the leader records about whole stores and routes: logins, circuit breakers, failover and scans.
 
 use super::{conflict, route_event, store_event, updates};
-use crate::areas::stores::{Direction, EnvironmentStores, Outage, Route, RouteStep, Scan, Store, StoreStep, StoresSystemCommand};
+use crate::areas::AreaEvent;
+use crate::areas::stores::{
+    Direction, EnvironmentStores, Outage, Route, RouteStep, Scan, ScanGaps, Store, StoreStep, StoresEvent, StoresSystemCommand,
+    route_path,
+};
 use crate::decide::disclosure::{Gate, Recipient};
+use crate::decide::guard::alerts::printable;
 use crate::decide::{CommandReply, Context, DecideResult, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
@@ -11,6 +16,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::state::State;
+use std::sync::Arc;
 
 pub(in crate::decide::areas) fn system_command(
     state: &State,
@@ -38,11 +44,18 @@ pub(in crate::decide::areas) fn system_command(
                 updates,
             );
         }
-        StoresSystemCommand::Scanned { environment, route, version, store, scan, is_complete } => {
+        StoresSystemCommand::Scanned { environment, route, version, store, scan, is_complete }
+        | StoresSystemCommand::ScannedWithGaps { environment, route, version, store, scan, is_complete, .. } => {
             let route = state.areas.stores.of(environment).routes.get(route).filter(|route| route.version == *version);
             let route =
                 route.filter(|route| route.uses(store)).ok_or_else(|| conflict("the route", "changed", "as it was scanned"))?;
-            scan_records(state, context.stamp, environment, route, store, scan, *is_complete)
+            let raised = scan_alert(state, environment, route, store, scan);
+            let route = with_scan(route, store, scan, *is_complete, context.stamp);
+            let scanned = match system_command {
+                StoresSystemCommand::ScannedWithGaps { gaps, .. } => gaps_event(environment, route, store, gaps),
+                _ => route_event(environment, RouteStep::Scanned, route),
+            };
+            std::iter::once(scanned).chain(raised).collect()
         }
         StoresSystemCommand::Removed { environment, route: name } => {
             let env = state.areas.stores.of(environment);
@@ -137,24 +150,36 @@ fn failover_records(
     (Some(route_event(environment, step, route)), raised)
 }
 
-fn scan_records(
-    state: &State,
-    now: Stamp,
-    environment: &EnvironmentName,
-    route: &Route,
-    store: &IdentityName,
-    scan: &Scan,
-    is_complete: bool,
-) -> Vec<Event> {
+/// The alert for a scan with an error, unless the one before had an error too.
+fn scan_alert(state: &State, environment: &EnvironmentName, route: &Route, store: &IdentityName, scan: &Scan) -> Option<Event> {
+    if scan.error.is_empty() || route.status.scans.get(store).is_some_and(|last| !last.error.is_empty()) {
+        return None;
+    }
+    let error = truncate(&scan.error);
+    let text = format!("route {} of {environment} could not pull all secrets of store {store}: {error}", route.name);
+    store_alert(state, Severity::Warning, &format!("{environment}:routes/{} scan", route.name), &text)
+}
+
+/// The route after a scan that ends at `now`.
+fn with_scan(route: &Route, store: &IdentityName, scan: &Scan, is_complete: bool, now: Stamp) -> Route {
     let scan = Scan { begins: scan.begins.min(now), ends: now, error: truncate(&scan.error), ..*scan };
-    let is_new_error = !scan.error.is_empty() && route.status.scans.get(store).is_none_or(|last| last.error.is_empty());
-    let text = format!("route {} of {environment} could not pull all secrets of store {store}: {}", route.name, scan.error);
-    let subject = format!("{environment}:routes/{} scan", route.name);
-    let raised = is_new_error.then(|| store_alert(state, Severity::Warning, &subject, &text)).flatten();
     let mut route = route.clone();
     if is_complete {
         route.status.confirmed = route.status.confirmed.max(scan.begins);
     }
     route.status.scans.insert(store.clone(), scan);
-    std::iter::once(route_event(environment, RouteStep::Scanned, route)).chain(raised).collect()
+    route
+}
+
+/// A store chooses the names of its folders. One that is too long, or unsafe to print, is only counted.
+fn gaps_event(environment: &EnvironmentName, route: Route, store: &IdentityName, gaps: &ScanGaps) -> Event {
+    let is_quotable = |name: &&String| name.len() <= limits::PATH_BYTES_MAX && printable(name) == **name;
+    let unlisted_folders = gaps.unlisted_folders.iter().filter(is_quotable).take(limits::SCAN_NAMES_MAX).cloned().collect();
+    Event::Area(AreaEvent::Stores(StoresEvent::ScannedWithGaps {
+        environment: environment.clone(),
+        subject: route_path(route.name.as_str()),
+        route: Arc::new(route),
+        store: store.clone(),
+        gaps: Arc::new(ScanGaps { unlisted_folders, ..*gaps }),
+    }))
 }

@@ -138,7 +138,11 @@ impl Batch<'_> {
             CopyStep::Pulled | CopyStep::Resolved | CopyStep::RotationStarted => is_active && is_covered,
             CopyStep::DeletionAccepted => is_active && is_covered && old.is_some(),
             CopyStep::Removed | CopyStep::Released => old.is_some() && update.values.is_empty(),
-            CopyStep::Confirmed | CopyStep::Drifted | CopyStep::Failed | CopyStep::RotationFailed => update.values.is_empty(),
+            CopyStep::Confirmed
+            | CopyStep::Drifted
+            | CopyStep::Failed
+            | CopyStep::BackupValueRejected
+            | CopyStep::RotationFailed => update.values.is_empty(),
             CopyStep::ResolutionRequested | CopyStep::RotationRequested => false,
         }
     }
@@ -223,7 +227,7 @@ impl Batch<'_> {
                 };
                 Some(("drift", Severity::Critical, format!("{label} {}; {next}", drift.kind.explanation())))
             }
-            (CopyStep::Failed, _) if old.is_none_or(|old| old.error.is_empty()) => {
+            (CopyStep::Failed | CopyStep::BackupValueRejected, _) if old.is_none_or(|old| old.error.is_empty()) => {
                 Some(("failure", Severity::Warning, format!("{label} is not synced: {}", copy.error)))
             }
             (CopyStep::Released, _) if !copy.error.is_empty() => {

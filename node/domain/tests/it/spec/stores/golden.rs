@@ -3,7 +3,7 @@
 use super::*;
 use crate::golden::assert_golden;
 use node_domain::Event;
-use node_domain::areas::stores::{NativeRotation, Outage, RouteStep, StoreStep, StoresEvent, StoresRow};
+use node_domain::areas::stores::{NativeRotation, Outage, RouteStep, ScanGaps, StoreStep, StoresEvent, StoresRow};
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::ids::SecretId;
 use node_domain::secret::SecretType;
@@ -65,6 +65,10 @@ fn full_copy(kind: DriftKind, keep: Keep) -> Arc<StoreCopy> {
     })
 }
 
+fn full_gaps() -> Arc<ScanGaps> {
+    Arc::new(ScanGaps { skipped_name_count: 1, unlisted_folder_count: 2, unlisted_folders: vec!["f".into()] })
+}
+
 fn events() -> Vec<(String, StoresEvent)> {
     use {CopyStep as C, RouteStep as R, StoreStep as S, StoresEvent as E};
     let production = || environment(HOME);
@@ -90,6 +94,19 @@ fn events() -> Vec<(String, StoresEvent)> {
     }
     let copies = vec![full_copy(DriftKind::Edited, Keep::Theirs)];
     events.push(("Sending".to_owned(), E::Sending { environment: production(), subject: subject(), copies }));
+    let copy = full_copy(DriftKind::Edited, Keep::Ours);
+    events
+        .push(("Copy/BackupValueRejected".to_owned(), E::Copy { environment: production(), step: C::BackupValueRejected, copy }));
+    events.push((
+        "ScannedWithGaps".to_owned(),
+        E::ScannedWithGaps {
+            environment: production(),
+            subject: subject(),
+            route: full_route(),
+            store: name("s"),
+            gaps: full_gaps(),
+        },
+    ));
     events
 }
 
@@ -102,6 +119,8 @@ fn the_bytes_of_store_events_and_rows_never_change() {
         ("Row/Store", StoresRow::Store(environment(HOME), full_store(StoreKind::Gcp))),
         ("Row/Route", StoresRow::Route(environment(HOME), Arc::new(Route { on_delete: OnDelete::Remove, ..apps() }))),
         ("Row/Copy", StoresRow::Copy(environment(HOME), full_copy(DriftKind::Behind, Keep::Theirs))),
+        ("Row/ScanGaps", StoresRow::ScanGaps(environment(HOME), name("r"), name("s"), full_gaps())),
+        ("Row/BackupValueRejected", StoresRow::BackupValueRejected(environment(HOME), name("s"), path("p"))),
     ];
     let rows = rows.map(|(name, row)| {
         (name.to_owned(), hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::Stores(row))))))

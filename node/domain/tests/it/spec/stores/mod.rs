@@ -3,6 +3,7 @@
 //! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it.
 
 mod definitions;
+mod facts;
 mod golden;
 mod pulling;
 mod pushing;
