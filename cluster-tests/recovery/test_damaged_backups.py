@@ -86,7 +86,7 @@ def needed_files(live, kind):
         "entry": [f"{name}.entry" for name in [full, *increments, *continuous]],
         "audit": [name for name in audit if int(name.split("/")[-1].split("-")[0]) in live.audit_log],
         "settings": [name for name in names if name.startswith("settings/")],
-        "owner": heartbeats[:1] + [name for name in names if name.endswith("/owner")],
+        "owner": heartbeats[:1],
     }[kind]
 
 

@@ -53,9 +53,8 @@ class Planner(Case):
         copy = shutil.copytree(self.backups, self.home / "off-site")
         new = self._create(1, first=11, flags=["--around", str(old.seal)])
         # Opening it blocks, as on the mount of a lost file server.
-        (owner,) = self.backups.glob("timelines/*/owner")
-        owner.unlink()
-        os.mkfifo(owner)
+        (lock,) = self.backups.glob("timelines/*/owner.lock")
+        os.mkfifo(lock.with_name("owner"))
         command = ["holdfastd", "restore", "--config", new.config(11), "--from", copy, "--take-over", "--dry-run", "--json"]
         variables = new.variables | {"HOLDFAST_BACKUP_TO": self.location}
         done = subprocess.run(command, env=variables, capture_output=True, check=True, timeout=60)

@@ -30,6 +30,7 @@ mod set;
 mod settings_record;
 mod signed;
 mod store;
+mod stored;
 mod succession;
 mod timelines;
 

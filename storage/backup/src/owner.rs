@@ -2,16 +2,16 @@
 //!
 //! ```text
 //! continuous/owners/CLUSTER/NUMBER    a signed record for each renewal
-//! timelines/CLUSTER/owner             the legacy object, which release 0.4.0 reads and replaces
+//! timelines/CLUSTER/owner             the single object of an old location (see `stored`); it is only read
 //! timelines/CLUSTER/owner.lock        in a directory only; the owner's process keeps it locked
 //! ```
 //!
-//! Each record quotes the legacy object that its writer saw. If that object differs now, it is the newer of the two.
-//! Once no member runs 0.4.0, it becomes a marker with an endless lease, so that 0.4.0's tools never wait it out.
+//! Each record quotes the single object that its writer saw. If that object differs now, it is the newer of the two.
 
 use crate::set::format_time;
 use crate::signed;
 use crate::store::{OwnerObjects, Store, StoreError};
+use crate::stored::single_owner;
 use crate::succession::folder;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -21,9 +21,7 @@ use storage_crypto::Signer;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
 
-const SIGNED_CONTEXT: &[u8] = b"holdfast/v1/backup owner\n";
 const RECORD_CONTEXT: &[u8] = b"holdfast/v1/backup owner record\n";
-const MARKER_RENEW_EVERY_MS: u64 = u64::MAX;
 const POLL: Duration = Duration::from_millis(500);
 /// Allows for a slow request or an election between two renewals.
 const RENEWAL_SLACK: Duration = Duration::from_secs(2);
@@ -63,8 +61,9 @@ pub struct Owner {
 #[derive(Serialize, Deserialize)]
 struct Record {
     owner: Owner,
-    /// The legacy object at that time, unless it was a marker.
-    legacy: Option<Owner>,
+    /// The owner in the single object at that time.
+    #[serde(rename = "legacy")]
+    single: Option<Owner>,
 }
 
 /// Whether a location is in use.
@@ -89,10 +88,6 @@ impl Owner {
     #[must_use]
     pub fn lease(&self) -> Duration {
         Duration::from_millis(self.renew_every_ms.saturating_mul(3) / 2) + RENEWAL_SLACK
-    }
-
-    fn is_marker(&self) -> bool {
-        self.renew_every_ms == MARKER_RENEW_EVERY_MS
     }
 }
 
@@ -123,7 +118,7 @@ impl Store {
     pub async fn poll_owner(&self, cluster: &str, signer: &str) -> Result<Option<Owner>, StoreError> {
         let cursor = self.owner_cursor(cluster);
         let cached = newest_owner(&cursor.seen, cluster, signer);
-        // The reader keeps up, and the legacy object is not in use.
+        // The reader keeps up, and the single object is not in use.
         let is_steady = parse_record(&cursor.seen, cluster, signer).is_some_and(|record| {
             cached.as_ref() == Some(&record.owner) && cursor.current_at.is_some_and(|at| at.elapsed() < record.owner.lease())
         });
@@ -141,38 +136,8 @@ impl Store {
     /// # Errors
     /// If the store request fails.
     pub async fn put_owner(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
-        self.put_owner_record(owner, signer).await?;
-        let seen = self.owner_cursor(&owner.cluster).seen;
-        let needs_marker = match parse_legacy(&seen, &owner.cluster, &owner.signer) {
-            // In a directory, 0.4.0 tests the lock instead of waiting. The marker must then identify the lock's holder.
-            Some(marker) if marker.is_marker() => {
-                marker.locked_on != owner.locked_on || (marker.locked_on.is_some() && marker.epoch != owner.epoch)
-            }
-            Some(_) => true,
-            None => seen.legacy.is_none(),
-        };
-        if needs_marker {
-            let marker = Owner { renew_every_ms: MARKER_RENEW_EVERY_MS, is_released: false, ..owner.clone() };
-            self.write_owner_marker(&owner.cluster, signed::sign(&marker, SIGNED_CONTEXT, signer)).await;
-        }
-        Ok(())
-    }
-
-    /// As [`put_owner`](Store::put_owner), while a member may run 0.4.0: it replaces the legacy object.
-    ///
-    /// # Errors
-    /// If the store request fails. It then adds a record, so that later releases still see the owner.
-    pub async fn put_legacy_owner(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
-        let replaced = self.write_legacy_owner(&owner.cluster, signed::sign(owner, SIGNED_CONTEXT, signer)).await;
-        if replaced.is_err() {
-            self.put_owner_record(owner, signer).await?;
-        }
-        replaced
-    }
-
-    async fn put_owner_record(&self, owner: &Owner, signer: &Signer) -> Result<(), StoreError> {
-        let legacy = parse_legacy(&self.owner_cursor(&owner.cluster).seen, &owner.cluster, &owner.signer);
-        let record = Record { owner: owner.clone(), legacy: legacy.filter(|legacy| !legacy.is_marker()) };
+        let single = single_owner(&self.owner_cursor(&owner.cluster).seen, &owner.cluster, &owner.signer);
+        let record = Record { owner: owner.clone(), single };
         self.append_owner_record(&owner.cluster, signed::sign(&record, RECORD_CONTEXT, signer)).await
     }
 
@@ -234,21 +199,16 @@ impl Store {
 }
 
 fn newest_owner(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
-    let legacy = parse_legacy(seen, cluster, signer).filter(|legacy| !legacy.is_marker());
+    let single = single_owner(seen, cluster, signer);
     match parse_record(seen, cluster, signer) {
-        Some(record) if legacy.is_none() || record.legacy == legacy => Some(record.owner),
-        _ => legacy,
+        Some(record) if single.is_none() || record.single == single => Some(record.owner),
+        _ => single,
     }
 }
 
 fn parse_record(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Record> {
     let record = signed::parse::<Record>(seen.record.as_deref()?, RECORD_CONTEXT, |record| record.owner.signer.as_str());
     record.filter(|record| record.owner.cluster == cluster && record.owner.signer == signer)
-}
-
-fn parse_legacy(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
-    let owner = signed::parse::<Owner>(seen.legacy.as_deref()?, SIGNED_CONTEXT, |owner| owner.signer.as_str());
-    owner.filter(|owner| owner.cluster == cluster && owner.signer == signer)
 }
 
 fn lock_path(cluster: &str) -> String {
@@ -263,30 +223,6 @@ fn boot_id() -> Option<String> {
 mod tests {
     use super::*;
     use storage_crypto::Key;
-
-    #[tokio::test]
-    async fn the_last_writer_is_the_owner_whichever_release_it_runs() {
-        let directory = tempfile::tempdir().unwrap();
-        let store = Store::directory(directory.path()).unwrap();
-        let signer = Signer::derive(&Key::from_bytes([7; 32]), "holdfast/v1/test signing", b"");
-        let key = signer.public().to_string();
-        for node in 0..7 {
-            let owner = Owner { cluster: "07".into(), signer: key.clone(), node, ..Owner::default() };
-            match node {
-                0 | 2 | 4 => store.put_legacy_owner(&owner, &signer).await.unwrap(),
-                // As in a container that refuses the marker.
-                1 => store.put_owner_record(&owner, &signer).await.unwrap(),
-                _ => store.put_owner(&owner, &signer).await.unwrap(),
-            }
-            assert_eq!(store.owner("07", &key).await.unwrap(), Some(owner));
-        }
-        let marker = parse_legacy(&store.owner_cursor("07").seen, "07", &key).unwrap();
-        assert_eq!((marker.node, marker.is_marker()), (5, true), "the marker is written once");
-        store.append_owner_record("07", b"damaged".to_vec()).await.unwrap();
-        assert_eq!(store.owner("07", &key).await.unwrap().unwrap().node, 6);
-        std::fs::remove_dir_all(directory.path().join("continuous")).unwrap();
-        assert_eq!(store.liveness("07", &key).await.unwrap(), Liveness::Gone(None));
-    }
 
     #[tokio::test]
     async fn an_owner_is_alive_while_it_holds_the_lock_or_renews_whatever_its_clock_says() {

@@ -3,7 +3,6 @@
 use super::ownership::{Claim, LocationWriter};
 use super::{BackupError, BackupManager};
 use crate::config::BackupConfig;
-use node_domain::operation::MAINTENANCE_LEVEL;
 use std::sync::Arc;
 use std::time::Duration;
 use storage_backup::{Owner, StoreError};
@@ -13,7 +12,6 @@ use tokio::time::{sleep, timeout};
 
 /// Each renewal is a billed request.
 const RENEW_EVERY: Duration = Duration::from_secs(10);
-/// Google Cloud Storage allows one write a second to the legacy object.
 const RENEW_EVERY_MIN: Duration = Duration::from_secs(1);
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -103,14 +101,7 @@ impl LocationWriter<'_> {
     }
 
     async fn put_owner(&self, owner: &Owner) -> Result<(), StoreError> {
-        let level = self.engine.view().state.members().level();
-        let signer = self.engine.barrier.signer();
-        // Up to this level, a member may run 0.4.0. A cluster that was just initialized has level 0.
-        if (1..=MAINTENANCE_LEVEL).contains(&level) {
-            Box::pin(self.store.put_legacy_owner(owner, &signer)).await
-        } else {
-            Box::pin(self.store.put_owner(owner, &signer)).await
-        }
+        Box::pin(self.store.put_owner(owner, &self.engine.barrier.signer())).await
     }
 
     /// A failure is only a warning, because backups must go on.

@@ -4,6 +4,7 @@
 
 use super::owner_log::owner_record_path;
 use super::{Store, StoreError};
+use crate::stored::single_owner_path;
 use bytes::Bytes;
 use futures::future::{try_join, try_join3};
 use std::collections::BTreeMap;
@@ -15,7 +16,7 @@ const BYTES_MAX: u64 = 16 << 10;
 const LIST_AFTER: Duration = Duration::from_secs(20);
 /// A reader that is further behind lists instead.
 const PROBES_MAX: usize = 8;
-/// Records between two prunings, and between two attempts to write a refused marker.
+/// Records between two prunings.
 const MAINTAIN_EVERY: u64 = 64;
 
 /// By cluster.
@@ -32,7 +33,6 @@ pub(crate) struct OwnerCursor {
     listing_cost: u32,
     is_versioned: bool,
     pruned_number: u64,
-    marker_retry_number: u64,
 }
 
 /// Unverified contents.
@@ -41,8 +41,8 @@ pub(crate) struct OwnerObjects {
     /// The number of the newest record, or 0.
     pub(crate) number: u64,
     pub(crate) record: Option<Bytes>,
-    /// The object of release 0.4.0.
-    pub(crate) legacy: Option<Bytes>,
+    /// The single object of an old location.
+    pub(crate) single: Option<Bytes>,
 }
 
 impl OwnerCursor {
@@ -72,7 +72,7 @@ impl Store {
         self.with_cursor(cluster, |cursor| cursor.list_at = None);
     }
 
-    /// Reads the newest record and the legacy object.
+    /// Reads the newest record and the single object.
     pub(crate) async fn read_owner_objects(&self, cluster: &str) -> Result<OwnerObjects, StoreError> {
         let before = self.owner_cursor(cluster);
         let began = Instant::now();
@@ -108,7 +108,7 @@ impl Store {
             if record.is_none() {
                 cursor.current_at = Some(began);
             } else if cursor.seen == before.seen {
-                cursor.advance(OwnerObjects { number, record, legacy: before.seen.legacy.clone() });
+                cursor.advance(OwnerObjects { number, record, single: before.seen.single.clone() });
             }
             cursor.seen.clone()
         }))
@@ -133,25 +133,11 @@ impl Store {
         let number = self.owner_cursor(cluster).seen.number + 1;
         let is_versioned = self.write_owner_record(cluster, number, bytes.clone()).await?;
         self.with_cursor(cluster, |cursor| {
-            let legacy = cursor.seen.legacy.clone();
-            cursor.advance(OwnerObjects { number, record: Some(bytes.into()), legacy });
+            let single = cursor.seen.single.clone();
+            cursor.advance(OwnerObjects { number, record: Some(bytes.into()), single });
             cursor.is_versioned = is_versioned;
         });
         Ok(())
-    }
-
-    pub(crate) async fn write_legacy_owner(&self, cluster: &str, bytes: Vec<u8>) -> Result<(), StoreError> {
-        self.write_object(&legacy_path(cluster), bytes).await
-    }
-
-    /// Writes the marker that replaces the legacy owner object. An immutable container never allows overwriting what release
-    /// 0.4.0 wrote, so a failure is not an error, and is retried only rarely.
-    pub(crate) async fn write_owner_marker(&self, cluster: &str, bytes: Vec<u8>) {
-        let before = self.owner_cursor(cluster);
-        let is_due = before.seen.legacy.is_none() || before.seen.number >= before.marker_retry_number;
-        if is_due && self.write_legacy_owner(cluster, bytes).await.is_err() {
-            self.with_cursor(cluster, |cursor| cursor.marker_retry_number = before.seen.number + MAINTAIN_EVERY);
-        }
     }
 
     /// Deletes old owner records. It makes no request until enough new ones were written.
@@ -177,10 +163,10 @@ impl Store {
 
     /// `None` if the known record is no longer there, or too many follow it.
     async fn probe_owner(&self, cluster: &str, known: &OwnerObjects) -> Result<Option<OwnerObjects>, StoreError> {
-        let (mut record, mut next, legacy) = try_join3(
+        let (mut record, mut next, single) = try_join3(
             self.read_owner_record(cluster, known.number),
             self.read_owner_record(cluster, known.number + 1),
-            self.read_unless_archived(legacy_path(cluster)),
+            self.read_unless_archived(single_owner_path(cluster)),
         )
         .await?;
         if record != known.record {
@@ -188,7 +174,7 @@ impl Store {
         }
         for number in (known.number..).take(PROBES_MAX) {
             if next.is_none() {
-                return Ok(Some(OwnerObjects { number, record, legacy }));
+                return Ok(Some(OwnerObjects { number, record, single }));
             }
             record = next;
             next = self.read_owner_record(cluster, number + 2).await?;
@@ -197,11 +183,11 @@ impl Store {
     }
 
     async fn list_owner(&self, cluster: &str) -> Result<OwnerObjects, StoreError> {
-        let (legacy, listing) =
-            try_join(self.read_unless_archived(legacy_path(cluster)), self.list_owner_records(cluster, 1)).await?;
+        let (single, listing) =
+            try_join(self.read_unless_archived(single_owner_path(cluster)), self.list_owner_records(cluster, 1)).await?;
         self.with_cursor(cluster, |cursor| cursor.listing_cost = listing.cost);
         let number = listing.numbers.first().copied().unwrap_or(0);
-        Ok(OwnerObjects { number, record: self.read_owner_record(cluster, number).await?, legacy })
+        Ok(OwnerObjects { number, record: self.read_owner_record(cluster, number).await?, single })
     }
 
     /// An object in an archive tier is too old to be a running owner's renewal. It reads as empty, because its name is taken.
@@ -216,10 +202,6 @@ impl Store {
     fn with_cursor<T>(&self, cluster: &str, change: impl FnOnce(&mut OwnerCursor) -> T) -> T {
         change(self.owners.lock().entry(cluster.to_owned()).or_default())
     }
-}
-
-fn legacy_path(cluster: &str) -> String {
-    format!("timelines/{cluster}/owner")
 }
 
 #[cfg(test)]
