@@ -15,8 +15,8 @@ class NewCluster(Case):
         cluster.run("transit", "create", "cards")
         cluster.run("user", "lockout", "--period", "30m")
 
-    def test_the_backup_of_an_older_release_is_restored_at_the_newest_level(self):
-        with mock.patch.dict(os.environ, HOLDFAST_FEATURE_LEVEL="9"):
+    def test_the_backup_of_the_previous_release_is_restored_at_the_newest_level(self):
+        with mock.patch.dict(os.environ, HOLDFAST_FEATURE_LEVEL="19"):
             old = self.cluster()
         old.lose()
         new = self.restore(old)

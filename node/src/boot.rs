@@ -25,9 +25,9 @@ use node_core::engine::snapshots::Snapshots;
 use node_core::engine::stores::Stores;
 use node_core::failover::{Promoter, Restart};
 use node_core::gate::Gate;
-use node_core::members::KeyringProof;
 use node_core::members::leadership;
 use node_core::members::liveness::Outages;
+use node_core::members::{KeyringProof, PeerLevels};
 use node_core::network;
 use node_core::paused_archiver::PausedArchiver;
 use node_core::platform::boot_error;
@@ -41,7 +41,7 @@ use node_services::api::Services;
 use node_services::health::Health;
 use node_services::health::endpoints::HealthState;
 use node_services::tasks::KeyTaskContext;
-use raft::transport::grpc::PeerChannels;
+use raft::transport::grpc::{PeerChannels, PeerTrust};
 use raft::{Replica, Role};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -142,21 +142,22 @@ impl Node {
         let host = platform.clone();
         let tls = certificates.peer();
         let node_clock = clock.clone();
+        let levels = PeerLevels::new(platform.build.level);
+        let node_levels = levels.clone();
         // Reading the logs blocks, so keep it off the async workers.
         let open_task = raft::offload(move || {
             let local = open_local(&settings, &host, unsealed)?;
             undo_promotion(&*host.disk, &settings.node.data).map_err(boot_error("undo an interrupted promotion"))?;
-            let proof = KeyringProof::new(&local.barrier);
-            let trust = proof.clone().trust(tls, &host.build);
+            let trust = PeerTrust::new(tls, KeyringProof::new(&local.barrier), node_levels.clone());
             let channels = PeerChannels::new(trust.clone(), host.peers.dial());
             let opened = open_stores(&settings, &host, &local, &StartupRepair::new(&settings, &host, channels.clone()))?;
-            proof.attach(opened.published.clone());
+            node_levels.attach(opened.published.clone());
             JumpFile::new(&host.disk, &settings.node.data).load(&node_clock, &opened.journal);
             Ok::<_, BootError>((local, opened, trust, channels))
         });
         let (local, opened, trust, channels) = open_task.await.map_err(boot_error("open the data directory"))??;
         let platform = Platform { clock: clock.clone(), ..platform };
-        let peer = PeerPort { listener: peer_listener, trust, channels };
+        let peer = PeerPort { listener: peer_listener, trust, levels, channels };
         let ports = Ports { peer, client_listener, certificates, clock, seal };
         let zone = config.node.zone.clone();
         let node = Self::assemble(config, platform, local, opened, ports).await?;

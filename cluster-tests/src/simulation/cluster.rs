@@ -44,7 +44,7 @@ const BOOTSTRAP_FILE: &str = "bootstrap.sealed";
 /// Node addresses are derived from this port. They exist only in the simulated network.
 const BASE_PORT: u16 = 7000;
 /// The feature level that the initial builds support.
-pub(super) const FIRST_FEATURE_LEVEL: u32 = 1;
+pub(super) const FIRST_FEATURE_LEVEL: u32 = node_domain::migration::LEVEL_MIN;
 /// How long a node may take to shut down. This also bounds the remaining tasks of a crashed node.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -155,8 +155,8 @@ impl Host {
 }
 
 impl Cluster {
-    /// Creates `nodes` nodes whose builds support `feature_level`. Does not start them.
-    pub(super) fn new(nodes: u64, feature_level: u32) -> Result<Cluster, String> {
+    /// Creates `nodes` nodes with the initial build. Does not start them.
+    pub(super) fn new(nodes: u64) -> Result<Cluster, String> {
         let memory = Path::new("/dev/shm");
         let temp_dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }.map_err(setup_error)?;
         let kit = temp_dir.path().join("kit");
@@ -173,9 +173,9 @@ impl Cluster {
             database: FakeTarget::default(),
             hosts,
             highest_id: nodes,
-            latest_feature_level: feature_level,
+            latest_feature_level: FIRST_FEATURE_LEVEL,
         };
-        (1..=nodes).try_for_each(|id| cluster.add_host(id, feature_level))?;
+        (1..=nodes).try_for_each(|id| cluster.add_host(id, FIRST_FEATURE_LEVEL))?;
         Ok(cluster)
     }
 

@@ -119,13 +119,7 @@ pub fn run(options: RunOptions, verbose: bool) -> Result<RunResult, String> {
 /// As [`run`].
 pub fn run_scenario(scenario: &Scenario, seed: u64, verbose: bool) -> Result<RunResult, String> {
     simulate(seed, async {
-        let mut sim = simulator::Simulator::new(
-            scenario.nodes,
-            cluster::FIRST_FEATURE_LEVEL,
-            ExcludedSteps::default(),
-            Trace::new(verbose),
-        )
-        .await?;
+        let mut sim = simulator::Simulator::new(scenario.nodes, ExcludedSteps::default(), Trace::new(verbose)).await?;
         let lines_run = scenario::run(&mut sim, scenario).await?;
         sim.finish(lines_run).await
     })

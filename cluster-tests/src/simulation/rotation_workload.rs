@@ -22,8 +22,6 @@ use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 use uuid::Uuid;
 
-/// The feature level that dynamic credentials need.
-pub(super) const FEATURE_LEVEL: u32 = 4;
 const CONNECTION_NAME: &str = "twin";
 const ADMINISTRATOR: &str = "holdfast";
 const ADMINISTRATOR_PASSWORD: &str = "of the administrator";

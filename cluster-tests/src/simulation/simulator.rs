@@ -1,7 +1,7 @@
 //! The simulator's main loop. Each step sends a random request or injects a random fault, and then checks the invariants.
 
 use super::clients::{ATTEMPTS_PER_REQUEST, Clients};
-use super::cluster::{Cluster, FIRST_FEATURE_LEVEL, NodeExit};
+use super::cluster::{Cluster, NodeExit};
 use super::operators::OperatorAction;
 use super::replacement::Replacement;
 use super::rotation_workload::{self, RotationWorkload};
@@ -54,10 +54,7 @@ pub(super) struct Simulator {
 
 /// Creates a cluster, takes the random steps, heals all faults and runs the final checks.
 pub(super) async fn run(options: RunOptions, trace: Trace) -> Result<RunResult, String> {
-    let feature_level = if options.rotations { rotation_workload::FEATURE_LEVEL } else { FIRST_FEATURE_LEVEL };
-    // From this level on, the cluster remembers refused and no-op changes, so a delayed attempt of one cannot be applied later.
-    let feature_level = if options.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { feature_level };
-    let mut sim = Simulator::new(options.nodes, feature_level, options.excluded, trace).await?;
+    let mut sim = Simulator::new(options.nodes, options.excluded, trace).await?;
     let rotations = if options.rotations { Some(RotationWorkload::set_up(&mut sim).await?) } else { None };
     let mut steps_run = 0;
     for step in 0..options.steps {
@@ -83,10 +80,10 @@ pub(super) async fn run(options: RunOptions, trace: Trace) -> Result<RunResult, 
 }
 
 impl Simulator {
-    /// Starts `nodes` nodes whose builds support `feature_level`, and waits until they form a cluster.
-    pub(super) async fn new(nodes: u64, feature_level: u32, excluded: ExcludedSteps, trace: Trace) -> Result<Simulator, String> {
+    /// Starts `nodes` nodes, and waits until they form a cluster.
+    pub(super) async fn new(nodes: u64, excluded: ExcludedSteps, trace: Trace) -> Result<Simulator, String> {
         let started_at = Instant::now();
-        let cluster = Cluster::new(nodes, feature_level)?;
+        let cluster = Cluster::new(nodes)?;
         let clients = Clients::new(cluster.endpoints.clone(), cluster.token.clone(), started_at);
         let mut sim = Simulator {
             cluster,

@@ -31,6 +31,8 @@ mod leaks;
 mod leases;
 mod maintenance;
 mod membership;
+#[cfg(debug_assertions)]
+mod migration;
 mod moto;
 mod moved_databases;
 mod notifications;

@@ -10,7 +10,7 @@ use proto_client::Client;
 use tonic::Code;
 
 /// The subjects (nodes or feature levels) of an operation's audit records, oldest first.
-async fn audit_subjects(client: &Client, operation: &str) -> Vec<String> {
+pub(crate) async fn audit_subjects(client: &Client, operation: &str) -> Vec<String> {
     let query = v1::QueryRequest { operation: operation.into(), oldest_first: true, ..Default::default() };
     let records: Vec<_> = client.audit().query(query).await.unwrap().try_collect().await.unwrap();
     let subject_of = |record: v1::AuditRecord| {
@@ -186,29 +186,24 @@ async fn restart(cluster: &mut ProcessCluster, node: usize) {
 }
 
 #[cfg(debug_assertions)]
-fn requires_proofs(cluster: &ProcessCluster, node: usize) -> bool {
-    let log = std::fs::read_to_string(cluster.log(node)).unwrap();
-    log.contains("from now on, peers must prove that they hold the cluster's keyring")
-}
-
-#[cfg(debug_assertions)]
 #[tokio::test(flavor = "multi_thread")]
 async fn an_older_build_does_not_start_after_the_feature_level_was_raised() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
-    // Behave like releases of feature level 1, whose peers exchange no membership proofs.
-    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
+    let previous = node_domain::migration::LEVEL_MIN.to_string();
+    let first = format!("features {previous}");
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some(&previous));
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
-    until("level 1", async || audit_subjects(&client, "level.raised").await == ["features 1"]).await;
+    until("the previous level", async || audit_subjects(&client, "level.raised").await == [first.as_str()]).await;
     // A rolling upgrade: the level rises only after the last node is upgraded, and both releases interoperate until then.
     cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     for node in 0..cluster.len() {
-        assert_eq!(audit_subjects(&client, "level.raised").await, ["features 1"]);
+        assert_eq!(audit_subjects(&client, "level.raised").await, [first.as_str()]);
         if node == 2 {
             // A rollback is still possible.
-            cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
+            cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some(&previous));
             restart(&mut cluster, 0).await;
             cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
             restart(&mut cluster, 0).await;
@@ -220,51 +215,23 @@ async fn an_older_build_does_not_start_after_the_feature_level_was_raised() {
     }
     let level = node_domain::operation::NEWEST_LEVEL;
     let newest = format!("features {level}");
-    until("the newest level", async || {
-        audit_subjects(&client, "level.raised").await == ["features 1", "features 7", newest.as_str()]
-    })
-    .await;
-    until("all nodes require membership proofs", async || (0..3).all(|node| requires_proofs(&cluster, node))).await;
+    until("the newest level", async || audit_subjects(&client, "level.raised").await == [first.as_str(), newest.as_str()]).await;
     client.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
     let node = cluster.ready().await;
     cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
-    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some(&previous));
     cluster.kill(node);
     cluster.start(node);
     assert_eq!(cluster.wait_for_exit(node, READY_TIMEOUT), Some(1), "the older build exits");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
-    assert!(log.contains(&format!("the cluster uses features of level {level}")) && log.contains("understands level 1"), "{log}");
+    assert!(
+        log.contains(&format!("the cluster uses features of level {level}"))
+            && log.contains(&format!("understands level {previous}")),
+        "{log}"
+    );
     cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     cluster.start(node);
     cluster.ready().await;
-}
-
-#[cfg(debug_assertions)]
-#[tokio::test(flavor = "multi_thread")]
-async fn a_new_node_accepts_no_state_from_an_older_release_and_logs_how_to_join() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
-    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
-    cluster.start_all();
-    cluster.ready().await;
-    let founder = cluster.client(Some(0)).await;
-    put(&founder, "app/key", b"value").await;
-    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
-    let plan = cluster.add_node();
-    founder.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
-    until("the new node logs why it does not join", async || {
-        let log = std::fs::read_to_string(cluster.log(1)).unwrap_or_default();
-        log.contains("node 1 is not accepted: it runs an older release")
-            && log.contains("start this node with the leader's release,")
-    })
-    .await;
-    restart(&mut cluster, 0).await;
-    until("the new node joins after the leader is upgraded", async || {
-        let new_node = cluster.client(Some(1)).await.with_timeout(std::time::Duration::from_secs(2));
-        new_node.cluster().health(v1::HealthRequest {}).await.is_ok_and(|health| health.ready)
-    })
-    .await;
-    assert_eq!(get(&cluster.client(Some(1)).await, "app/key").await, b"value");
 }
 
 #[tokio::test(flavor = "multi_thread")]

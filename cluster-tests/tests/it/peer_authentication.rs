@@ -11,7 +11,9 @@ use proto::peer::v1 as peer;
 use proto::v1;
 use proto_client::Client;
 use proto_record::codec::{self, Kind};
-use raft::transport::grpc::{Challenge, PeerChannels, PeerCredentials, PeerTls, PeerTrust, Proof, TcpDial};
+use raft::transport::grpc::{
+    Challenge, LevelPolicy, PeerBuild, PeerChannels, PeerCredentials, PeerTls, PeerTrust, Proof, TcpDial,
+};
 use std::path::Path;
 use std::sync::Arc;
 use storage_crypto::{Keyring, OsEntropy, SealFile, SealKey};
@@ -32,9 +34,30 @@ impl Proof for KeyringProver {
     fn verify(&self, _: &Challenge, _: &[u8]) -> Result<(), String> {
         Ok(())
     }
+}
 
-    fn why_required(&self) -> Option<&'static str> {
-        None
+struct AnyLevel;
+
+impl LevelPolicy for AnyLevel {
+    fn level(&self) -> u32 {
+        node_domain::operation::NEWEST_LEVEL
+    }
+
+    fn check(&self, _: PeerBuild) -> Result<(), String> {
+        Ok(())
+    }
+}
+
+/// Has only a certificate, and sends an empty proof.
+struct NoKeyring;
+
+impl Proof for NoKeyring {
+    fn prove(&self, _: &Challenge) -> Vec<u8> {
+        Vec::new()
+    }
+
+    fn verify(&self, _: &Challenge, _: &[u8]) -> Result<(), String> {
+        Ok(())
     }
 }
 
@@ -46,15 +69,12 @@ fn load_keyring(home: &Path) -> KeyringProver {
 }
 
 /// Connects to node 1 with the certificate of node `id`.
-fn connect_as(cluster: &ProcessCluster, id: u64, prover: Option<KeyringProver>) -> Channel {
+fn connect_as(cluster: &ProcessCluster, id: u64, prover: impl Proof) -> Channel {
     let tls = cluster.kit().join(format!("node{id}/tls"));
     let read = |name: &str| std::fs::read(tls.join(name)).unwrap();
     let credentials = PeerCredentials { ca_pem: read("ca.pem"), cert_pem: read("peer.pem"), key_pem: read("peer.key") };
     let tls = Arc::new(PeerTls::new(id, &credentials).unwrap());
-    let trust = match prover {
-        Some(prover) => PeerTrust::with_proof(tls, Arc::new(prover)),
-        None => PeerTrust::certificates_only(tls),
-    };
+    let trust = PeerTrust::new(tls, Arc::new(prover), Arc::new(AnyLevel));
     PeerChannels::new(trust, Arc::new(TcpDial::default())).connect(1, &cluster.peer_address(0))
 }
 
@@ -101,27 +121,24 @@ async fn a_stolen_certificate_grants_no_access_without_the_current_keyring() {
     cluster.ready().await;
     let client = cluster.client(Some(0)).await;
     put(&client, "app/key", b"value").await;
-    let required = "from now on, peers must prove that they hold the cluster's keyring";
-    let requires = async || std::fs::read_to_string(cluster.log(0)).is_ok_and(|log| log.contains(required));
-    until("proofs are required", requires).await;
     // Node 2 is a member whose files were stolen; node 3 has files and was never invited.
     let plan = cluster.prepare_node();
     client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     cluster.prepare_node();
 
-    assert_all_rejected(connect_as(&cluster, 2, None), 2, "a certificate alone").await;
+    assert_all_rejected(connect_as(&cluster, 2, NoKeyring), 2, "a certificate alone").await;
     let foreign = KeyringProver { cluster: load_keyring(&cluster.home(0)).cluster, keyring: Keyring::generate(&OsEntropy) };
-    assert_all_rejected(connect_as(&cluster, 2, Some(foreign)), 2, "another keyring").await;
+    assert_all_rejected(connect_as(&cluster, 2, foreign), 2, "another keyring").await;
 
     // With the keyring, members may use every service, and other nodes only replication.
-    let non_member = connect_as(&cluster, 3, Some(load_keyring(&cluster.home(0))));
+    let non_member = connect_as(&cluster, 3, load_keyring(&cluster.home(0)));
     let [(_, forward), (_, vote), (_, fetch)] = call_each_service(&non_member, 3).await;
     vote.unwrap();
     for refused in [forward.unwrap_err(), fetch.unwrap_err()] {
         assert_eq!((refused.code(), refused.message()), (Code::PermissionDenied, "node 3 is not a member of this cluster"));
     }
     let old_keyring = || load_keyring(&directory.path().join("kit/node3"));
-    let member = connect_as(&cluster, 2, Some(old_keyring()));
+    let member = connect_as(&cluster, 2, old_keyring());
     peer::keys_client::KeysClient::new(member).fetch(peer::FetchRequest {}).await.expect("a member with the keyring is accepted");
     assert_eq!(root_token_records(&client).await, 0);
 
@@ -131,9 +148,9 @@ async fn a_stolen_certificate_grants_no_access_without_the_current_keyring() {
     until("the root key rotates", async || client.keys().rotate_root(v1::RotateRootRequest {}).await.is_ok()).await;
     let dropped = client.accepting_risks(&[v1::RiskKind::Snapshots]).keys().drop_roots(v1::DropRootsRequest {}).await.unwrap();
     assert!(dropped.dropped.contains(&1) && dropped.kept.is_empty(), "{dropped:?}");
-    assert_all_rejected(connect_as(&cluster, 2, Some(old_keyring())), 2, "a keyring whose root key was dropped").await;
+    assert_all_rejected(connect_as(&cluster, 2, old_keyring()), 2, "a keyring whose root key was dropped").await;
     // The old keyring also cannot unwrap the seal key that members now receive.
-    let member = connect_as(&cluster, 2, Some(load_keyring(&cluster.home(0))));
+    let member = connect_as(&cluster, 2, load_keyring(&cluster.home(0)));
     let fetched = peer::keys_client::KeysClient::new(member).fetch(peer::FetchRequest {}).await.unwrap().into_inner();
     let file = SealFile::parse(&fetched.seal_file).unwrap();
     let unwraps = |keyring: &Keyring| {

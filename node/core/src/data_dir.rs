@@ -40,13 +40,14 @@ use crate::engine::digests::Digests;
 use crate::engine::fold::{Fold, FoldStores};
 use crate::engine::materializer::Materializer;
 use crate::engine::snapshots::{RestoreOutcome, Snapshots};
-use crate::engine::stores::{CHECKPOINTS_LEVEL, Stores};
+use crate::engine::stores::Stores;
 use crate::engine::{Barrier, PublishedView, Values, View};
 use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::Repairs;
 use crate::seal::manager::FIRST_START;
 use crate::seal::{SealStore, Unsealed};
 use node_domain::State;
+use node_domain::migration::LEVEL_MIN;
 use node_domain::repair::RepairPart;
 use raft::Epoch;
 use startup_repair::StartupRepair;
@@ -248,8 +249,9 @@ pub fn open_stores(
     let purged = recovered.purged.as_ref().map(|(index, _)| *index);
     let applied = load_state(startup, &snapshots, &wal, purged, &materializer, &values)?;
     let AppliedState { state, chain } = applied.unwrap_or_else(|| AppliedState::genesis(State::empty(local.owner.cluster)));
-    // A corrupt state may have removed values, which the replay then has to write again.
-    if state.members().level() >= CHECKPOINTS_LEVEL && !crate::repair::state::is_rebuilding(&*platform.disk, data) {
+    // A corrupt state may have removed values, which the replay then has to write again. An older snapshot may have been followed
+    // by a run of a release that moved the checkpoint's marker before it synced.
+    if state.members().level() >= LEVEL_MIN && !crate::repair::state::is_rebuilding(&*platform.disk, data) {
         stores.load_checkpoint();
     }
     let head = journal.head();

@@ -1,44 +1,21 @@
-//! The feature level of this build, which lets nodes of two releases run together.
+//! The feature level of this build, which lets nodes of this release and the previous one run together.
+//!
+//! A release that writes records which the previous one cannot read has a higher level, [`NEWEST_LEVEL`]. It writes them only once
+//! the state's [`level`](node_domain::members::MembersState::level) shows that all members support them. A state from before the
+//! previous release is [migrated](node_domain::migration) before anything is decided on it.
 
 use node_domain::State;
 use node_domain::members::Build;
 use node_domain::operation::NEWEST_LEVEL;
 use storage::{injected_bugs, snapshot};
 
-/// The feature level that this build supports. It is incremented by a release that writes records which the previous one cannot
-/// read, or that stops talking to it. Both changes wait until the state's [`level`](node_domain::members::MembersState::level)
-/// shows that all members support them. Snapshots with such records need a higher format, or an older build would treat them as
-/// corrupt.
-///
-/// [`Operation::level`](node_domain::operation::Operation::level) gives the operations that each level adds. Other changes:
-///
-/// - 2: members prove that they hold the keyring; a secret's versions may have gaps.
-/// - 3: the journal can be queried for readers; secret ids have their own limits.
-/// - 5: entity and group policies apply to tokens; no unwrapping from a sealed environment; token notes; encryption key import.
-/// - 6: a cancelled rotation waits for its next scheduled time; one requested during an abort runs afterwards; LDAP login.
-/// - 7: the journal does not record role ids.
-/// - 8: Vault policies are evaluated on the request's own path; external groups have policies.
-/// - 9: owners, credential resets and forwarded secrets are recorded.
-/// - 10: timeline roles, witnesses and invitations are recorded.
-/// - 11: standby members and their promotion are recorded.
-/// - 12: logins record their identity provider's claims.
-/// - 13: a new TTL never applies to existing versions.
-/// - 14: exposures are recorded.
-/// - 15: refusals of changes are final.
-/// - 16: fingerprints of credentials, and revocations.
-/// - 17: more kinds of change requests.
-/// - 18: operations on folders.
-/// - 19: refusals have typed reasons, and their records a code; tokens can be read-only, names-only or use-only.
-/// - 20: safe defaults, and the reasons of their refusals.
-const LEVEL: u32 = 20;
-
-// Operations with new numbers need this build.
-const _: () = assert!(LEVEL == NEWEST_LEVEL);
+/// The release that has [`LEVEL_MIN`](node_domain::migration::LEVEL_MIN), for messages.
+pub(crate) const PREVIOUS_RELEASE: &str = "0.6.0";
 
 /// Returns this build's version and feature level. In debug builds, a test can override the level.
 pub(crate) fn build() -> Build {
     let test_level = cfg!(debug_assertions).then(|| std::env::var("HOLDFAST_FEATURE_LEVEL").ok()?.parse().ok()).flatten();
-    Build { level: test_level.unwrap_or(LEVEL), version: env!("CARGO_PKG_VERSION").to_owned() }
+    Build { level: test_level.unwrap_or(NEWEST_LEVEL), version: env!("CARGO_PKG_VERSION").to_owned() }
 }
 
 /// Fails if the state needs a higher feature level than the build supports.
@@ -75,7 +52,7 @@ mod tests {
             snapshot_format(&state)
         };
         assert_eq!(
-            [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, LEVEL].map(format),
+            [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, NEWEST_LEVEL].map(format),
             [2, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, snapshot::FORMAT]
         );
     }

@@ -40,12 +40,17 @@ pub fn fixture() -> Fixture {
 
 /// Creates a fixture with this cluster id. The keyring is the same for every id.
 pub fn fixture_for(cluster: ClusterId) -> Fixture {
+    fixture_at(cluster, node_domain::operation::NEWEST_LEVEL)
+}
+
+/// Like [`fixture_for`], at this feature level.
+pub fn fixture_at(cluster: ClusterId, level: u32) -> Fixture {
     let entropy: Arc<dyn Entropy> = Arc::new(SeededEntropy::new(5));
     let barrier = Arc::new(Barrier::new(cluster, Keyring::generate(&*entropy), entropy));
     let state = State::empty(cluster);
     let mut fixture = Fixture { head: Head::new(state.clone()), state, barrier, request_count: 0 };
     let bootstrap = initial_state(&fixture.barrier, "hf_root", SealMetadata::default()).expect("a new ring founds a cluster");
-    fixture.decide(Command::Found(Box::new(bootstrap)));
+    fixture.decide(Command::FoundAtLevel { founding: Box::new(bootstrap), level });
     fixture
 }
 

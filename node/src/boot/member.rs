@@ -7,6 +7,7 @@ use node_core::backups::Backups;
 use node_core::engine::proposer::{self, Proposer, Submission};
 use node_core::failover::Promoter;
 use node_core::gate::Gate;
+use node_core::members::PeerLevels;
 use node_core::members::greetings::{Greetings, LocalMember};
 use node_core::members::standby::Standbys;
 use node_core::platform::{BootError, boot_error};
@@ -14,6 +15,7 @@ use node_core::repair::peers::RepairPeers;
 use node_core::seal::Rotation;
 use node_core::seal::peers::Peers;
 use node_services::request::ServiceContext;
+use node_services::tasks::spawn_until;
 use raft::Replica;
 use raft::transport::AwaitedCommits;
 use raft::transport::grpc::{GrpcTransport, PeerChannels, PeerListener, PeerTrust};
@@ -26,6 +28,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) struct PeerPort {
     pub(super) listener: PeerListener,
     pub(super) trust: PeerTrust,
+    pub(super) levels: Arc<PeerLevels>,
     pub(super) channels: PeerChannels,
 }
 
@@ -52,7 +55,7 @@ pub(super) async fn start(
     stop_peers: &CancellationToken,
 ) -> Result<Member, BootError> {
     let BootContext { config, platform, local, opened, certificates, clock, seal } = *boot;
-    let PeerPort { listener, trust, channels } = port;
+    let PeerPort { listener, trust, levels, channels } = port;
     let id = local.owner.node;
     let published = opened.published.clone();
     let replica_config = config.replication.replica(&storage_crypto::hex::encode(&local.owner.cluster));
@@ -61,14 +64,15 @@ pub(super) async fn start(
     let awaited = transport.awaited_commits().clone();
     let replica = Replica::start_grpc(id, replica_config, opened.wal.clone(), opened.fold.clone(), transport).await;
     let replica = replica.map_err(boot_error("start replication"))?;
+    spawn_until(stop_peers, jobs, levels.track_catch_up(replica.clone()));
     let (queue, submissions) = mpsc::channel::<Submission>(proposer::QUEUE_MAX);
     let gate = Gate::new(id);
-    let proposer = Proposer::new(replica.clone(), published.clone(), clock.clone(), awaited.clone());
+    let proposer = Proposer::new(replica.clone(), published.clone(), clock.clone(), awaited.clone(), platform.build.level);
     tasks::start_proposer(proposer, submissions, jobs);
     tasks::watch_storage(jobs, &opened.materializer, &opened.stores);
     let backups = components::open_backups(config, platform, local, opened, &replica, &channels)?;
     let member = LocalMember { config, disk: &platform.disk, barrier: &local.barrier, certificates };
-    let greetings = Greetings::new(member, &published, clock, &replica, &channels);
+    let greetings = Greetings::new(member, clock, &replica, &channels);
     let keys = components::node_keys(local, opened);
     let standbys = Standbys::new(&replica, &published, &channels);
     let promoter = components::promoter(config, platform, opened, &replica, &channels, &gate);

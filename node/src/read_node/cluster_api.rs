@@ -42,10 +42,6 @@ impl ClusterApi {
     /// Adds the node, unless an earlier attempt did. It replaces a read node that crashed at the same address.
     pub(super) async fn add(&self, id: u64, member: &Member) -> Result<(), String> {
         let (leader, status) = self.leader().await?;
-        // An older release would add it as a learner, and then refuse its certificate.
-        if members(&status).any(|member| member.get("read_node").is_none()) {
-            return Err("the leader runs a release without read nodes: upgrade the cluster first".to_owned());
-        }
         if find(&status, id).is_some() {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 //!
 //! - Commit index updates: Raft sends each one to every node in a separate message. With sequential callers, these and their
 //!   responses are half of all peer traffic. A node needs the update to apply changes, and to answer callers that wait for their
-//!   own record. It is not urgent if the leader's reply carries a [`commit_notice`](crate::Replica::commit_notice).
+//!   own record. It is not urgent, because the leader's reply carries a [`commit_notice`](crate::Replica::commit_notice).
 //! - Entries for standbys and read nodes: no commit waits for them, so they get entries in groups unless their own callers wait.
 //!
 //! Voters get every entry at once, so that the fastest majority commits it and one slow disk or link delays nobody.
@@ -54,51 +54,36 @@ pub struct Interest {
     pub is_change: bool,
     /// Nodes with callers that wait for it.
     pub callers: BTreeSet<u64>,
-    /// The subset of `callers` that learns of the commit only through Raft.
-    pub listeners: BTreeSet<u64>,
 }
 
 /// Registers interest in an in-flight payload until it is dropped.
 #[must_use]
 pub struct AwaitedCommit {
     registry: AwaitedCommits,
-    /// Nodes with callers that wait for it.
-    callers: BTreeSet<u64>,
-    /// Nodes that wait for Raft to report its commit.
-    listeners: Vec<Audience>,
+    interest: Interest,
 }
-
-/// One node, or `None` for all nodes.
-type Audience = Option<u64>;
 
 #[derive(Default)]
 struct Interests {
-    awaited: BTreeMap<Audience, Awaited>,
+    callers: BTreeMap<u64, Awaited>,
+    /// The changes, which all nodes wait for.
+    changes: Awaited,
     standbys: BTreeSet<u64>,
 }
 
-/// What a node waits for.
+/// Payloads that are waited for.
 #[derive(Default)]
 struct Awaited {
-    /// The number of in-flight payloads that its callers wait for.
-    entries: usize,
-    /// The index of the newest committed payload that its callers waited for. The voters can commit a payload before it is sent
-    /// to this node.
-    newest_entry: u64,
-    /// The number of in-flight payloads for which it awaits the commit.
-    commits: usize,
-    /// The index of the newest committed payload among those counted in `commits`.
-    newest_commit: u64,
+    in_flight: usize,
+    /// The index of the newest committed one. The voters can commit a payload before it is sent to another node.
+    newest: u64,
 }
 
 impl AwaitedCommits {
     /// Registers which nodes wait for the next proposed payload.
-    pub fn expect_next(&self, Interest { is_change, callers, listeners: nodes }: Interest) -> AwaitedCommit {
-        let mut interests = self.0.lock();
-        let listeners: Vec<Audience> = nodes.into_iter().map(Some).chain(is_change.then_some(None)).collect();
-        callers.iter().for_each(|node| interests.entry(Some(*node)).entries += 1);
-        listeners.iter().for_each(|audience| interests.entry(*audience).commits += 1);
-        AwaitedCommit { registry: self.clone(), callers, listeners }
+    pub fn expect_next(&self, interest: Interest) -> AwaitedCommit {
+        self.0.lock().update(&interest, |awaited| awaited.in_flight += 1);
+        AwaitedCommit { registry: self.clone(), interest }
     }
 
     /// Sets the standbys. Messages to them may wait longer.
@@ -110,40 +95,33 @@ impl AwaitedCommits {
 impl AwaitedCommit {
     /// Records that the payload committed at `index`. The commit index update may not have been sent yet.
     pub fn mark_committed(self, index: u64) {
-        let mut interests = self.registry.0.lock();
-        for node in &self.callers {
-            let awaited = interests.entry(Some(*node));
-            awaited.newest_entry = awaited.newest_entry.max(index);
-        }
-        for audience in &self.listeners {
-            let awaited = interests.entry(*audience);
-            awaited.newest_commit = awaited.newest_commit.max(index);
-        }
+        self.registry.0.lock().update(&self.interest, |awaited| awaited.newest = awaited.newest.max(index));
     }
 }
 
 impl Drop for AwaitedCommit {
     fn drop(&mut self) {
-        let mut interests = self.registry.0.lock();
-        self.callers.iter().for_each(|node| interests.entry(Some(*node)).entries -= 1);
-        self.listeners.iter().for_each(|audience| interests.entry(*audience).commits -= 1);
+        self.registry.0.lock().update(&self.interest, |awaited| awaited.in_flight -= 1);
     }
 }
 
 impl Interests {
-    fn entry(&mut self, audience: Audience) -> &mut Awaited {
-        self.awaited.entry(audience).or_default()
+    fn update(&mut self, interest: &Interest, change: impl Fn(&mut Awaited)) {
+        interest.callers.iter().for_each(|node| change(self.callers.entry(*node).or_default()));
+        if interest.is_change {
+            change(&mut self.changes);
+        }
     }
 
-    /// Whether `audience` waits for a commit beyond index `sent_commit`.
-    fn is_commit_awaited(&self, audience: Audience, sent_commit: u64) -> bool {
-        self.awaited.get(&audience).is_some_and(|awaited| awaited.commits > 0 || awaited.newest_commit > sent_commit)
+    /// Whether a change is in flight, or has committed beyond index `sent_commit`.
+    fn is_change_awaited(&self, sent_commit: u64) -> bool {
+        self.changes.in_flight > 0 || self.changes.newest > sent_commit
     }
 
     /// Whether callers at `node` may be waiting for one of `entries`, or for a later one.
     fn has_callers(&self, node: u64, entries: &[Entry]) -> bool {
-        let Some(awaited) = self.awaited.get(&Some(node)) else { return false };
-        awaited.entries > 0 || entries.first().is_some_and(|first| first.log_id.index <= awaited.newest_entry)
+        let Some(awaited) = self.callers.get(&node) else { return false };
+        awaited.in_flight > 0 || entries.first().is_some_and(|first| first.log_id.index <= awaited.newest)
     }
 }
 
@@ -179,14 +157,11 @@ impl<S> Coalescer<S> {
     fn max_delay(&self, request: &Request) -> Option<Duration> {
         let is_proposed = |entry: &Entry| matches!(entry.payload, EntryPayload::Normal(_));
         let interests = self.awaited.0.lock();
-        if interests.is_commit_awaited(Some(self.node), self.sent_commit) {
-            return None;
-        }
         let may_wait = request.entries.iter().all(is_proposed) && !interests.has_callers(self.node, &request.entries);
         if may_wait && interests.standbys.contains(&self.node) {
             return Some(STANDBY_WAIT);
         }
-        let commit_wait = if interests.is_commit_awaited(None, self.sent_commit) { CHANGE_WAIT } else { COMMIT_WAIT };
+        let commit_wait = if interests.is_change_awaited(self.sent_commit) { CHANGE_WAIT } else { COMMIT_WAIT };
         if request.entries.is_empty() {
             return Some(commit_wait);
         }
@@ -257,11 +232,6 @@ mod tests {
         Interest { is_change: true, ..Interest::default() }
     }
 
-    /// It is awaited by callers at a node, which hears of it from raft alone.
-    fn asked_at(node: u64) -> Interest {
-        Interest { listeners: BTreeSet::from([node]), ..heard_at(node) }
-    }
-
     /// It is awaited by callers at a node, which hears of it with their answers.
     fn heard_at(node: u64) -> Interest {
         Interest { callers: BTreeSet::from([node]), ..Interest::default() }
@@ -305,24 +275,11 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn news_that_callers_wait_for_goes_at_once_also_where_they_were_answered_meanwhile() {
+    async fn news_of_a_change_waits_less_than_news_of_a_read() {
         let awaited = AwaitedCommits::default();
-        let (sender, requests) = mpsc::unbounded();
-        let mut joined = Coalescer::new(requests, 2, awaited.clone());
-        let mut is_sent = |committed| {
-            sender.unbounded_send(request(&[], committed)).unwrap();
-            joined.next().now_or_never().is_some()
-        };
-        let _others = (awaited.expect_next(asked_at(3)), awaited.expect_next(heard_at(2)));
-        assert!(!is_sent(4));
-        let first = awaited.expect_next(asked_at(2));
-        let second = awaited.expect_next(asked_at(2));
-        let refused = awaited.expect_next(asked_at(2));
-        assert!(is_sent(5));
-        first.mark_committed(6);
-        second.mark_committed(7);
-        drop(refused);
-        assert!(is_sent(6) && is_sent(7) && !is_sent(8));
+        let mut joined = Coalescer::new(futures::stream::empty::<Request>(), 2, awaited.clone());
+        let _read = awaited.expect_next(heard_at(2));
+        assert_eq!(joined.max_delay(&request(&[], 8)), Some(COMMIT_WAIT));
         awaited.expect_next(change()).mark_committed(9);
         assert_eq!(joined.max_delay(&request(&[], 9)), Some(CHANGE_WAIT));
         joined.sent_commit = 9;
@@ -363,7 +320,7 @@ mod tests {
         send(request(&[6, 7], 5));
         assert!(joined.next().now_or_never().is_none());
         assert_eq!(count_and_commit(joined.next().await), Some((3, 5)));
-        for interest in [asked_at(node), heard_at(node), Interest { is_change: true, ..heard_at(node) }] {
+        for interest in [heard_at(node), Interest { is_change: true, ..heard_at(node) }] {
             send(request(&[8], 7));
             assert!(joined.next().now_or_never().is_none());
             let awaited = awaited.expect_next(interest);

@@ -9,12 +9,13 @@ use openraft::{
 };
 use raft::{
     Epoch, ReadError, ReplicaConfig, TypeConfig,
-    transport::grpc::{GrpcTransport, PeerChannels, PeerTls, PeerTrust},
+    transport::grpc::{GrpcTransport, PeerChannels, PeerTls},
 };
 
 use crate::support::{
     cluster::{Net, TestCluster, relaxed_config},
     proxy::Links,
+    trust::trust_certificates,
     wait_for,
 };
 
@@ -205,6 +206,6 @@ fn config_without_timeouts() -> ReplicaConfig {
 
 fn transport_of(id: u64, cluster: &TestCluster) -> GrpcTransport {
     let Net::Grpc { authority, links, .. } = &cluster.net else { unreachable!() };
-    let trust = PeerTrust::certificates_only(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
+    let trust = trust_certificates(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
     GrpcTransport::new(PeerChannels::new(trust, Arc::new(links.dial_from(id))), Epoch::default())
 }

@@ -4,7 +4,7 @@ use std::{
     io,
     sync::{
         Arc,
-        atomic::{AtomicBool, Ordering},
+        atomic::{AtomicU32, Ordering},
     },
     time::{Duration, Instant},
 };
@@ -34,15 +34,15 @@ use tonic::{Status, service::Routes};
 use crate::support::{
     certificates::TestCa,
     cluster::{Net, TestCluster, relaxed_config},
+    trust::{Levels, trust_certificates},
     wait_for,
 };
 
 const CLUSTER: [u8; 16] = [7; 16];
 
-/// A node's keyring, and whether it requires a proof from its peers.
-pub(crate) struct KeyringProof {
+/// A node's keyring.
+struct KeyringProof {
     ring: Keyring,
-    required: AtomicBool,
 }
 
 impl Proof for KeyringProof {
@@ -53,17 +53,9 @@ impl Proof for KeyringProof {
     fn verify(&self, challenge: &Challenge, shown: &[u8]) -> Result<(), String> {
         self.ring.check_membership(&CLUSTER, challenge, shown).map(drop).map_err(|why| why.to_string())
     }
-
-    fn why_required(&self) -> Option<&'static str> {
-        self.required.load(Ordering::Relaxed).then_some("all members prove it")
-    }
 }
 
-fn keyring_proof(ring: Keyring, required: bool) -> Arc<KeyringProof> {
-    Arc::new(KeyringProof { ring, required: AtomicBool::new(required) })
-}
-
-fn ring() -> Keyring {
+pub(crate) fn ring() -> Keyring {
     Keyring::generate(&SeededEntropy::new(1))
 }
 
@@ -85,13 +77,13 @@ pub(crate) struct PeerPort {
 }
 
 impl PeerPort {
-    /// Opens the port. Without a proof, it behaves like an older release.
-    pub(crate) async fn open(proof: Option<Arc<KeyringProof>>) -> PeerPort {
-        PeerPort::open_with_runtime(None, proof).await
+    /// Opens the port for peers of any level.
+    pub(crate) async fn open(ring: Keyring) -> PeerPort {
+        PeerPort::open_with(None, ring, Arc::default()).await
     }
 
     /// Like `open`, but the handshakes of unknown peers run on `handshake_runtime`.
-    async fn open_with_runtime(handshake_runtime: Option<Handle>, proof: Option<Arc<KeyringProof>>) -> PeerPort {
+    async fn open_with(handshake_runtime: Option<Handle>, ring: Keyring, levels: Arc<Levels>) -> PeerPort {
         let mut cluster = TestCluster::empty(Net::channel(), relaxed_config());
         cluster.start(1).await;
         let authority = TestCa::new();
@@ -99,20 +91,20 @@ impl PeerPort {
         let address = listener.local_addr().unwrap().to_string();
         let routes = Routes::new(raft_service(cluster.replica(1).inbox(), Epoch::default()));
         let (stop, stopped) = oneshot::channel::<()>();
-        let trust = trust(&authority, 1, proof);
+        let trust = trust_levels(&authority, 1, ring, levels);
         tokio::spawn(serve_peer(listener, trust, routes, handshake_runtime, async { drop(stopped.await) }));
         PeerPort { authority, address, stop, cluster }
     }
 
     /// A client that connects to node 1 with the certificate of node 2.
-    fn client(&self, proof: Option<Arc<KeyringProof>>) -> RaftClient<tonic::transport::Channel> {
-        let channels = PeerChannels::new(trust(&self.authority, 2, proof), Arc::new(TcpDial::default()));
+    fn client(&self, ring: Keyring, levels: Levels) -> RaftClient<tonic::transport::Channel> {
+        let channels = PeerChannels::new(trust_levels(&self.authority, 2, ring, Arc::new(levels)), Arc::new(TcpDial::default()));
         RaftClient::new(channels.connect(1, &self.address))
     }
 
     /// Sends a malformed message. Succeeds if the server reports it as invalid, which shows that the connection was accepted.
-    async fn probe(&self, proof: Option<Arc<KeyringProof>>) -> Result<(), Status> {
-        probe_vote(&mut self.client(proof)).await
+    async fn probe(&self, ring: Keyring) -> Result<(), Status> {
+        probe_vote(&mut self.client(ring, Levels::default())).await
     }
 
     pub(crate) async fn close(self) {
@@ -121,12 +113,13 @@ impl PeerPort {
     }
 }
 
-pub(crate) fn trust(authority: &TestCa, id: u64, proof: Option<Arc<KeyringProof>>) -> PeerTrust {
+pub(crate) fn trust(authority: &TestCa, id: u64, ring: Keyring) -> PeerTrust {
+    trust_levels(authority, id, ring, Arc::default())
+}
+
+fn trust_levels(authority: &TestCa, id: u64, ring: Keyring, levels: Arc<Levels>) -> PeerTrust {
     let tls = Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap());
-    match proof {
-        Some(proof) => PeerTrust::with_proof(tls, proof),
-        None => PeerTrust::certificates_only(tls),
-    }
+    PeerTrust::new(tls, Arc::new(KeyringProof { ring }), levels)
 }
 
 async fn probe_vote(client: &mut RaftClient<tonic::transport::Channel>) -> Result<(), Status> {
@@ -146,50 +139,16 @@ fn reason(status: &Status) -> String {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_valid_certificate_without_the_keyring_is_rejected() {
-    let port = PeerPort::open(Some(keyring_proof(rotated(), true))).await;
-    port.probe(Some(keyring_proof(rotated(), true))).await.expect("a member is accepted");
-    let none = port.probe(None).await.unwrap_err();
-    assert!(!is_not_accepted(&none), "an older release is not told why: {none:?}");
+    let port = PeerPort::open(rotated()).await;
+    port.probe(rotated()).await.expect("a member is accepted");
     let other = Keyring::generate(&SeededEntropy::new(9));
     for foreign_ring in [other, ring()] {
-        let refused = port.probe(Some(keyring_proof(foreign_ring, false))).await.unwrap_err();
+        let refused = port.probe(foreign_ring).await.unwrap_err();
         assert!(is_not_accepted(&refused), "{refused:?}");
-        assert!(reason(&refused).contains("node 1 rejected this node's proof of membership: see"), "{}", reason(&refused));
+        assert!(reason(&refused).contains("node 1 rejected this node's proof of membership"), "{}", reason(&refused));
     }
     assert_eq!(port.cluster.replica(1).status().term, 0);
     port.close().await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_refuses_a_server_without_the_keyring() {
-    // It has the certificate of node 1 and accepts everybody.
-    let older = PeerPort::open(None).await;
-    let refused = older.probe(Some(keyring_proof(ring(), true))).await.unwrap_err();
-    assert!(is_not_accepted(&refused), "{refused:?}");
-    let message = reason(&refused);
-    assert!(
-        message.contains("node 1 is not accepted: it runs an older release") && message.contains("all members prove it"),
-        "{message}"
-    );
-    older.probe(Some(keyring_proof(ring(), false))).await.expect("an older release is accepted during an upgrade");
-    older.close().await;
-}
-
-/// Has no keyring, and accepts every proof.
-struct AcceptAnyProof;
-
-impl Proof for AcceptAnyProof {
-    fn prove(&self, challenge: &Challenge) -> Vec<u8> {
-        challenge.to_vec()
-    }
-
-    fn verify(&self, _: &Challenge, _: &[u8]) -> Result<(), String> {
-        Ok(())
-    }
-
-    fn why_required(&self) -> Option<&'static str> {
-        None
-    }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -198,9 +157,9 @@ async fn a_server_that_accepts_a_proof_has_to_show_its_own() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let tls = Arc::new(PeerTls::new(1, &authority.credentials(1)).unwrap());
-    let server = PeerTrust::with_proof(tls, Arc::new(AcceptAnyProof));
+    let server = trust_certificates(tls);
     let serving = tokio::spawn(serve_peer(listener, server, Routes::default(), None, std::future::pending()));
-    let channels = PeerChannels::new(trust(&authority, 2, Some(keyring_proof(ring(), true))), Arc::new(TcpDial::default()));
+    let channels = PeerChannels::new(trust(&authority, 2, ring()), Arc::new(TcpDial::default()));
     let refused = probe_vote(&mut RaftClient::new(channels.connect(1, &address))).await.unwrap_err();
     assert!(
         is_not_accepted(&refused) && reason(&refused).contains("its proof of membership is malformed"),
@@ -211,18 +170,48 @@ async fn a_server_that_accepts_a_proof_has_to_show_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn existing_connections_without_a_proof_are_closed_once_proofs_are_required() {
-    let server = keyring_proof(ring(), false);
-    let port = PeerPort::open(Some(server.clone())).await;
-    let mut older = port.client(None);
-    probe_vote(&mut older).await.expect("proofs are not required yet");
-    server.required.store(true, Ordering::Relaxed);
-    let closed = async { while probe_vote(&mut older).await.is_ok() {} };
-    wait_for("its connection to be closed", closed).await;
+async fn either_side_refuses_a_level_that_is_too_low() {
+    let port = PeerPort::open_with(None, ring(), Arc::new(Levels { own: 20, min: AtomicU32::new(19) })).await;
+    let probe = async |own, min| probe_vote(&mut port.client(ring(), Levels { own, min: AtomicU32::new(min) })).await;
+    probe(19, 20).await.expect("both levels are accepted");
+    for (own, min, message) in [(18, 0, "node 1 rejected"), (21, 21, "node 1 is not accepted: its level is Some(20)")] {
+        let refused = probe(own, min).await.unwrap_err();
+        assert!(is_not_accepted(&refused) && reason(&refused).contains(message), "{}", reason(&refused));
+    }
     port.close().await;
 }
 
-/// Completes the TLS handshake as node 2, and stops before sending the proof.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_open_connection_is_closed_once_its_level_is_too_low() {
+    let levels = Arc::new(Levels::default());
+    let port = PeerPort::open_with(None, ring(), levels.clone()).await;
+    let mut client = port.client(ring(), Levels::default());
+    probe_vote(&mut client).await.expect("its level is still accepted");
+    levels.min.store(1, Ordering::Relaxed);
+    probe_vote(&mut client).await.expect_err("no further call is served");
+    port.close().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_peer_of_the_previous_release_sends_a_proof_without_a_level() {
+    let levels = Arc::new(Levels::default());
+    let port = PeerPort::open_with(None, ring(), levels.clone()).await;
+    let is_accepted = async || {
+        let mut stream = connect_without_proof(&port).await;
+        let context = [&[1][..], &2_u64.to_be_bytes(), &1_u64.to_be_bytes()].concat();
+        let challenge = stream.get_ref().1.export_keying_material([0; 32], b"EXPORTER-holdfast-ring-1", Some(&context)).unwrap();
+        let proof = ring().prove_membership(&CLUSTER, &challenge);
+        stream.write_u16(proof.len().try_into().unwrap()).await.unwrap();
+        stream.write_all(&proof).await.unwrap();
+        usize::from(stream.read_u16().await.unwrap()) == proof.len()
+    };
+    assert!(is_accepted().await);
+    levels.min.store(1, Ordering::Relaxed);
+    assert!(!is_accepted().await);
+    port.close().await;
+}
+
+/// Completes the TLS handshake as node 2 of the previous release, and stops before sending the proof.
 async fn connect_without_proof(port: &PeerPort) -> TlsStream<TcpStream> {
     let tls = PeerTls::new(2, &port.authority.credentials(2)).unwrap();
     let connector = TlsConnector::from(tls.client_config());
@@ -233,7 +222,7 @@ async fn connect_without_proof(port: &PeerPort) -> TlsStream<TcpStream> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stalled_or_oversized_proof_is_disconnected_without_blocking_other_peers() {
-    let port = PeerPort::open(Some(keyring_proof(ring(), true))).await;
+    let port = PeerPort::open(ring()).await;
     let mut slow = connect_without_proof(&port).await;
     slow.write_all(&[0]).await.unwrap();
     let mut long = connect_without_proof(&port).await;
@@ -243,7 +232,7 @@ async fn a_stalled_or_oversized_proof_is_disconnected_without_blocking_other_pee
         matches!(wait_for("it to be cut off", read_next(&mut long)).await, Ok(0) | Err(_)),
         "an oversized proof must close the connection"
     );
-    port.probe(Some(keyring_proof(ring(), true))).await.expect("other peers are accepted meanwhile");
+    port.probe(ring()).await.expect("other peers are accepted meanwhile");
     assert!(matches!(wait_for("it to be cut off", read_next(&mut slow)).await, Ok(0) | Err(_)));
     port.close().await;
 }
@@ -266,8 +255,8 @@ impl Dial for OtherHostDial {
 async fn unknown_peers_wait_for_a_busy_handshake_thread_and_known_nodes_do_not() {
     // This thread runs tasks only during a call to `block_on`.
     let thread = Builder::new_current_thread().enable_all().build().unwrap();
-    let port = PeerPort::open_with_runtime(Some(thread.handle().clone()), Some(keyring_proof(ring(), true))).await;
-    let from = |dial: Arc<dyn Dial>| PeerChannels::new(trust(&port.authority, 2, Some(keyring_proof(ring(), true))), dial);
+    let port = PeerPort::open_with(Some(thread.handle().clone()), ring(), Arc::default()).await;
+    let from = |dial: Arc<dyn Dial>| PeerChannels::new(trust(&port.authority, 2, ring()), dial);
     let node = from(Arc::new(TcpDial::default()));
     block_in_place(|| thread.block_on(node.probe(1, &port.address)))
         .expect("the first handshake completes on the handshake thread");
@@ -285,13 +274,13 @@ mod timed {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn idle_unauthenticated_connections_do_not_block_members() {
-        let port = PeerPort::open(Some(keyring_proof(ring(), true))).await;
+        let port = PeerPort::open(ring()).await;
         let mut held = Vec::new();
         for _ in 0..300 {
             held.push(OtherHostDial.dial(1, &port.address).await.unwrap());
         }
         let began = Instant::now();
-        port.probe(Some(keyring_proof(ring(), true))).await.expect("a member is accepted");
+        port.probe(ring()).await.expect("a member is accepted");
         assert!(began.elapsed() < Duration::from_secs(1), "the member had to wait for the idle connections to time out");
         drop(held);
         port.close().await;

@@ -12,7 +12,7 @@ use tokio::{
 use tonic::{Code, transport::Channel};
 
 use crate::{
-    proof::{PeerPort, trust},
+    proof::{PeerPort, ring, trust},
     support::wait_for,
 };
 
@@ -56,8 +56,8 @@ async fn forward(queue: DuplexStream, far: TcpStream) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_saturated_bulk_connection_is_not_closed_as_dead() {
-    let port = PeerPort::open(None).await;
-    let channels = PeerChannels::new(trust(&port.authority, 2, None), Arc::new(SlowDial));
+    let port = PeerPort::open(ring()).await;
+    let channels = PeerChannels::new(trust(&port.authority, 2, ring()), Arc::new(SlowDial));
     let send = async |channel: Channel| {
         // The message is malformed, so `InvalidArgument` shows that all of it arrived.
         let message = RaftMessage { body: vec![0; 2 * BYTES_PER_SECOND].into() };

@@ -9,13 +9,14 @@ use openraft::{
 };
 use raft::{
     Epoch, Member, TypeConfig,
-    transport::grpc::{GrpcTransport, PeerChannels, PeerCredentials, PeerTls, PeerTlsError, PeerTrust, TcpDial},
+    transport::grpc::{GrpcTransport, PeerChannels, PeerCredentials, PeerTls, PeerTlsError, TcpDial},
 };
 use std::time::Duration;
 
 use crate::support::{
     certificates::TestCa,
     cluster::{Net, TestCluster, relaxed_config},
+    trust::trust_certificates,
 };
 
 /// A client for `target` that connects as node `id` with these credentials.
@@ -27,7 +28,7 @@ async fn link_to(
 ) -> <GrpcTransport as RaftNetworkFactory<TypeConfig>>::Network {
     let tls = Arc::new(PeerTls::new(id, credentials).unwrap());
     let mut transport =
-        GrpcTransport::new(PeerChannels::new(PeerTrust::certificates_only(tls), Arc::new(TcpDial::default())), Epoch::default());
+        GrpcTransport::new(PeerChannels::new(trust_certificates(tls), Arc::new(TcpDial::default())), Epoch::default());
     transport.new_client(target, &cluster.member(target)).await
 }
 
@@ -102,7 +103,7 @@ async fn a_node_does_not_talk_to_a_server_that_is_another_node() {
     let credentials = authority(&cluster).credentials(2);
     let tls = Arc::new(PeerTls::new(2, &credentials).unwrap());
     let mut transport =
-        GrpcTransport::new(PeerChannels::new(PeerTrust::certificates_only(tls), Arc::new(TcpDial::default())), Epoch::default());
+        GrpcTransport::new(PeerChannels::new(trust_certificates(tls), Arc::new(TcpDial::default())), Epoch::default());
     // Node 3 is said to be where node 1 is.
     let misled = Member { peer_address: cluster.member(1).peer_address, ..Member::default() };
     let mut link = transport.new_client(3, &misled).await;
@@ -152,10 +153,8 @@ async fn replaced_credentials_reach_new_connections_and_bad_ones_change_nothing(
     let old = TestCa::new();
     let new = authority(&cluster);
     let tls = Arc::new(PeerTls::new(2, &old.credentials(2)).unwrap());
-    let mut transport = GrpcTransport::new(
-        PeerChannels::new(PeerTrust::certificates_only(tls.clone()), Arc::new(TcpDial::default())),
-        Epoch::default(),
-    );
+    let mut transport =
+        GrpcTransport::new(PeerChannels::new(trust_certificates(tls.clone()), Arc::new(TcpDial::default())), Epoch::default());
     let mut link = transport.new_client(1, &cluster.member(1)).await;
     assert!(link.vote(vote_of(1, 2), rpc_option()).await.is_err());
 

@@ -20,9 +20,6 @@ use crate::{
 /// A handover to another member has one encrypted blob for each of the sender's root key versions. The receiver opens the newest
 /// that it can.
 const HANDOVER_CONTEXT: &str = "holdfast/v2/seal handover";
-/// Up to feature level 1, a handover is one blob, which needs only the identity key.
-const LEGACY_HANDOVER_CONTEXT: &str = "holdfast/v1/seal handover";
-const LEGACY_HANDOVER_VERSION: u32 = 1;
 /// The size of one handover blob.
 const BLOB_BYTES: usize = KEY_BYTES + sealed::OVERHEAD_BYTES;
 
@@ -143,15 +140,7 @@ impl SealKey {
         blobs
     }
 
-    /// Like [`wrap_for_peer`](SealKey::wrap_for_peer), in the only format that feature level 1 reads. Any past copy of the
-    /// keyring opens it.
-    #[must_use]
-    pub fn wrap_for_legacy_peer(&self, keyring: &Keyring, cluster: &[u8; 16], generation: u64, entropy: &dyn Entropy) -> Vec<u8> {
-        let wrapping_key = keyring.identity().derive(LEGACY_HANDOVER_CONTEXT, cluster);
-        sealed::seal(&wrapping_key, LEGACY_HANDOVER_VERSION, &handover_binding(cluster, generation), self.key.expose(), entropy)
-    }
-
-    /// Decrypts a key that another node wrapped in either format, for the seal that `method` describes.
+    /// Decrypts a key that another node wrapped, for the seal that `method` describes.
     ///
     /// # Errors
     /// If it belongs to another cluster or generation, was modified, or needs a root key version that the keyring lacks.
@@ -163,16 +152,11 @@ impl SealKey {
         method: &SealedWith,
     ) -> Result<SealKey, OpenError> {
         let binding = handover_binding(cluster, generation);
-        let open = |wrapping_key: &Key, blob: &[u8]| sealed::open(wrapping_key, &binding, blob);
         let opened = blobs.rchunks_exact(BLOB_BYTES).find_map(|blob| {
             let wrapping_key = keyring.peer_key(HANDOVER_CONTEXT, sealed::key_version(blob).ok()?, cluster)?;
-            Some(open(&wrapping_key, blob))
+            Some(sealed::open(&wrapping_key, &binding, blob))
         });
-        let key = match opened {
-            Some(Ok(key)) => key,
-            Some(Err(error)) if error != OpenError::WrongKey => return Err(error),
-            _ => open(&keyring.identity().derive(LEGACY_HANDOVER_CONTEXT, cluster), blobs)?,
-        };
+        let key = opened.ok_or(OpenError::WrongKey)??;
         let key = Key::from_slice(key.expose()).ok_or(OpenError::DamagedOrMoved)?;
         Ok(SealKey::new(key, method.clone()))
     }
@@ -225,14 +209,13 @@ mod tests {
         let ring = Keyring::generate(&entropy);
         let other = Keyring::generate(&entropy);
         let key = SealKey::from_key_file(&SealKey::generate_key_file(&entropy)).unwrap();
-        for handed in [key.wrap_for_peer(&ring, &[1; 16], 4, &entropy), key.wrap_for_legacy_peer(&ring, &[1; 16], 4, &entropy)] {
-            let taken = SealKey::unwrap_from_peer(&handed, &ring, &[1; 16], 4, key.sealed_with()).unwrap();
-            assert_eq!((taken.key(), taken.kind()), (key.key(), key.kind()));
-            assert!(SealKey::unwrap_from_peer(&handed, &other, &[1; 16], 4, key.sealed_with()).is_err());
-            assert!(SealKey::unwrap_from_peer(&handed, &ring, &[2; 16], 4, key.sealed_with()).is_err());
-            assert!(SealKey::unwrap_from_peer(&handed, &ring, &[1; 16], 5, key.sealed_with()).is_err());
-            assert!(SealKey::unwrap_from_peer(&handed[1..], &ring, &[1; 16], 4, key.sealed_with()).is_err());
-        }
+        let handed = key.wrap_for_peer(&ring, &[1; 16], 4, &entropy);
+        let taken = SealKey::unwrap_from_peer(&handed, &ring, &[1; 16], 4, key.sealed_with()).unwrap();
+        assert_eq!((taken.key(), taken.kind()), (key.key(), key.kind()));
+        assert!(SealKey::unwrap_from_peer(&handed, &other, &[1; 16], 4, key.sealed_with()).is_err());
+        assert!(SealKey::unwrap_from_peer(&handed, &ring, &[2; 16], 4, key.sealed_with()).is_err());
+        assert!(SealKey::unwrap_from_peer(&handed, &ring, &[1; 16], 5, key.sealed_with()).is_err());
+        assert!(SealKey::unwrap_from_peer(&handed[1..], &ring, &[1; 16], 4, key.sealed_with()).is_err());
     }
 
     #[test]

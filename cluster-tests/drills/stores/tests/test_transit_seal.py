@@ -6,7 +6,7 @@ from unittest import mock
 
 from fakes import start
 from fakes.openbao import program
-from harness import BIN, Case, Cluster, node_flags, until
+from harness import Case, Cluster, node_flags, until
 
 POLICY = (
     'path "transit/encrypt/holdfast" { capabilities = ["update"] }\npath "transit/decrypt/holdfast" { capabilities = ["update"] }'
@@ -98,17 +98,3 @@ class NewCluster(TransitCase):
         self.sh("chmod 600 kit/root-token")
         until("the node unseals itself", lambda: self.attempt("holdfast env list --token-file kit/root-token").returncode == 0)
         self.assertEqual(json.loads(self.read("kit/node1/seal.json"))["kind"], "vault-transit")
-
-
-class RollingUpgrade(TransitCase):
-    def start_cluster(self):
-        # Only a debug build can pretend to be an older release.
-        self.enterContext(mock.patch.dict(os.environ, HOLDFAST_FEATURE_LEVEL="6"))
-        return super().start_cluster()
-
-    def test_the_seal_is_refused_while_a_node_could_not_open_it(self):
-        if "debug" not in BIN.parts:
-            self.skipTest("needs a debug build")
-        rekey = f"holdfast operator rekey --kms vault:transit/holdfast < {self.cluster.home}/kit/node1/seal.key"
-        self.assertIn("Upgrade every node first", self.attempt(rekey).stderr)
-        self.assertEqual(self.seal_kinds(), {"key-file"})

@@ -18,6 +18,7 @@
 //! ```
 
 use chaos_history::{Call, Expect, Outcome};
+use node_domain::migration::LEVEL_MIN;
 
 /// A parsed scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -258,7 +259,8 @@ fn number(word: &str) -> Result<u64, String> {
 }
 
 fn feature_level(word: &str) -> Result<u32, String> {
-    word.parse().ok().filter(|level| *level > 0).ok_or_else(|| format!("{word:?} is not a feature level: levels start at 1"))
+    let level = word.parse().ok().filter(|level| *level >= LEVEL_MIN);
+    level.ok_or_else(|| format!("{word:?} is not a feature level: levels start at {LEVEL_MIN}"))
 }
 
 fn numbers(words: &[&str]) -> Result<Vec<u64>, String> {

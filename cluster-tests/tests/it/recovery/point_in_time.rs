@@ -118,39 +118,6 @@ async fn restores_to_thirty_random_revisions_match_a_replay_from_the_beginning()
     assert!(compared > 0);
 }
 
-#[cfg(debug_assertions)]
-#[tokio::test(flavor = "multi_thread")]
-async fn a_restore_to_the_middle_of_an_upgrade_reaches_the_newest_level() {
-    let wait_for_level = async |fixture: &Fixture, level: u64| {
-        let client = fixture.cluster.client(None).await;
-        let query = || v1::QueryRequest { operation: "level.raised".into(), ..Default::default() };
-        cluster_tests::wait::poll_for("the feature level is raised", async || {
-            let records: Vec<_> = client.audit().query(query()).await.unwrap().collect().await;
-            records.into_iter().map(Result::unwrap).find(|record| record.version == level).map(|record| record.seq)
-        })
-        .await
-    };
-    let directory = tempfile::tempdir().unwrap();
-    let mut fixture = Fixture { cluster: ProcessCluster::prepare(directory.path(), 1), directory };
-    fixture.cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("6"));
-    fixture.cluster.start_all();
-    fixture.cluster.ready().await;
-    wait_for_level(&fixture, 6).await;
-    fixture.save_snapshot(&[]);
-    fixture.cluster.kill_all();
-    fixture.cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
-    fixture.cluster.start_all();
-    fixture.cluster.ready().await;
-    wait_for_level(&fixture, node_domain::operation::NEWEST_LEVEL.into()).await;
-    let middle = wait_for_level(&fixture, 7).await;
-    fixture.save_snapshot(&["--incremental"]);
-    fixture.destroy_all_nodes();
-
-    let (_, report) = new_cluster::restore_new_cluster(&mut fixture, &["--at-revision", &middle.to_string()]).await;
-    assert_eq!(report["revision"], middle);
-    wait_for_level(&fixture, node_domain::operation::NEWEST_LEVEL.into()).await;
-}
-
 fn oldest_full_snapshot_revision(backups: &Path) -> Option<u64> {
     let names = sorted_files(backups).into_iter().map(|file| file.file_name().unwrap().to_string_lossy().into_owned());
     names.filter(|name| name.ends_with(".full")).filter_map(|name| name.split('-').nth(1)?.parse().ok()).min()

@@ -7,7 +7,7 @@ use crate::backups::AuditBackup;
 use node_domain::State;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::ids::{Revision, Stamp};
-use node_domain::operation::{ARCHIVE_LEVEL, MAINTENANCE_LEVEL};
+use node_domain::migration;
 use proto_time::Backoff;
 use raft::Replica;
 use std::ops::Range;
@@ -71,7 +71,8 @@ impl Archiver {
     /// Uploads or deletes one segment. Returns whether there was one.
     async fn step(&mut self) -> Result<bool, String> {
         let view = self.archive.engine.view();
-        if view.state.members().level() < ARCHIVE_LEVEL {
+        // The migration decides which of the old records are still to be indexed.
+        if !view.state.is_initialized() || migration::is_needed(&view.state) {
             return Ok(false);
         }
         metrics::gauge!("holdfast_journal_archived_seq").set(view.state.areas().archive.newest().0 as f64);
@@ -195,8 +196,7 @@ impl Archiver {
             at = segment.last.0 + 1;
         }
         // Exposure tracking must first have indexed who read what in these records.
-        let is_summarized =
-            state.members().level() < MAINTENANCE_LEVEL || state.areas().exposures.progress().through.0 + 1 >= next;
+        let is_summarized = state.areas().exposures.progress().through.0 + 1 >= next;
         if !is_summarized || (!is_excess && self.is_retained(first..next, state).await?) {
             return Ok(false);
         }

@@ -10,7 +10,7 @@ use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::aws_lc_rs;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::{ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
+use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, SignatureScheme};
 use std::path::Path;
 use std::sync::Arc;
 use x509_parser::extensions::GeneralName;
@@ -28,7 +28,7 @@ pub fn member_tls(ca_file: &Path, protocol: &[u8]) -> Result<ClientConfig, BootE
     Ok(config)
 }
 
-/// The standard verification, for the name of a node or else for the host. Older releases present a certificate for the host.
+/// The standard verification, for the name of a node instead of the host.
 #[derive(Debug)]
 struct MemberVerifier(Arc<WebPkiServerVerifier>);
 
@@ -37,11 +37,11 @@ impl ServerCertVerifier for MemberVerifier {
         &self,
         leaf: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        host: &ServerName<'_>,
+        _host: &ServerName<'_>,
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let name = node_name(leaf).unwrap_or_else(|| host.to_owned());
+        let name = node_name(leaf).ok_or(CertificateError::NotValidForName)?;
         self.0.verify_server_cert(leaf, intermediates, &name, ocsp, now)
     }
 
@@ -95,7 +95,7 @@ mod tests {
             let host = ServerName::try_from(host).unwrap();
             verifier.verify_server_cert(&chain[0], &[], &host, &[], UnixTime::now()).is_ok()
         };
-        assert!(accepts("own/node1/tls/peer.pem", "a.example") && accepts("own/node1/tls/client.pem", "localhost"));
-        assert!(!accepts("other/node1/tls/peer.pem", "a.example") && !accepts("own/node1/tls/client.pem", "a.example"));
+        assert!(accepts("own/node1/tls/peer.pem", "a.example"));
+        assert!(!accepts("other/node1/tls/peer.pem", "a.example") && !accepts("own/node1/tls/client.pem", "localhost"));
     }
 }

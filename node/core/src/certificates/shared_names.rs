@@ -27,7 +27,7 @@ pub(crate) struct MemberNames {
     pub(crate) group: NodeGroup,
     pub(crate) client_address: String,
     pub(crate) peer_address: String,
-    /// `None` if the member has not answered, or runs an earlier release.
+    /// `None` if the member has not answered.
     pub(crate) names: Option<CertificateNames>,
 }
 

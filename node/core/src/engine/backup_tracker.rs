@@ -16,7 +16,7 @@ use std::time::Duration;
 use storage_backup::Restorable;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
 /// How long a request waits for an upload. After one such wait has failed, none waits until an upload succeeds.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(2);
@@ -275,12 +275,8 @@ impl BackupTracker {
         let query = async {
             let leader = self.replica.leader()?;
             let channel = self.channels.shared(leader.id, &leader.member.as_ref()?.peer_address);
-            match BackupClient::new(channel).progress(request).await {
-                Ok(response) => serde_json::from_str::<BackupProgress>(&response.into_inner().status).ok(),
-                // The leader runs a release that has no such status.
-                Err(status) if status.code() == Code::Unimplemented => Some(BackupProgress::default()),
-                Err(_) => None,
-            }
+            let response = BackupClient::new(channel).progress(request).await.ok()?;
+            serde_json::from_str::<BackupProgress>(&response.into_inner().status).ok()
         };
         let response = timeout(limit + ROUND_TRIP, query).await.ok().flatten();
         if self.replica.is_leader() {

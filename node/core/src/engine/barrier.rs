@@ -13,7 +13,6 @@ use crate::engine::View;
 use node_domain::State;
 use node_domain::decide::Clearance;
 use node_domain::ids::{ClusterId, EnvironmentId, EnvironmentName, TokenHash};
-use node_domain::operation::CREDENTIALS_LEVEL;
 use node_domain::sealed::{Fingerprints, Payload, SealRef, Sealed};
 use node_domain::state::EnvironmentMetadata;
 use parking_lot::RwLock;
@@ -55,8 +54,6 @@ pub struct Barrier {
 struct KeyCache {
     /// The version of the root key that new keys are wrapped with.
     root: u32,
-    /// Whether the credentials inside values are fingerprinted. All members must support that.
-    parses_values: bool,
     system: BTreeMap<u32, Arc<Key>>,
     /// Environments whose keys may not be in memory.
     sealed: HashSet<EnvironmentId>,
@@ -166,7 +163,6 @@ impl Barrier {
         if state.is_initialized() {
             cache.root = state.keys().root();
         }
-        cache.parses_values = state.members().level() >= CREDENTIALS_LEVEL;
         cache.sealed = state
             .environments()
             .filter(|env| state.keys().sealed(&env.metadata.name).is_some())
@@ -238,12 +234,7 @@ impl Barrier {
         // The API limits sizes to far less than `u32::MAX`.
         let size = u32::try_from(plaintext.len()).unwrap_or(u32::MAX);
         let sealed = Sealed::new(sealed.key_version, sealed.value_id, size, structured, payload);
-        let reuse = if self.cache.read().parses_values {
-            self.value_fingerprints(plaintext, structured)
-        } else {
-            Fingerprints::Unparsed(self.reuse_fingerprint(plaintext))
-        };
-        Ok(Sealed { reuse, ..sealed })
+        Ok(Sealed { reuse: self.value_fingerprints(plaintext, structured), ..sealed })
     }
 
     /// Decrypts a stored value, after checking it against the state.

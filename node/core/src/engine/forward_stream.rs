@@ -49,15 +49,6 @@ struct Outgoing {
     reply: oneshot::Sender<Outcome>,
 }
 
-/// The leader's answer to a request for a read barrier.
-pub(crate) enum ReadIndex {
-    /// A majority has confirmed the leader, and everything that was committed is at or before this index.
-    Confirmed(u64),
-    /// The leader's release lacks the call.
-    Unsupported,
-    Failed,
-}
-
 /// The sending side: keeps a stream to the current leader.
 pub struct LeaderClient {
     channels: PeerChannels,
@@ -86,15 +77,11 @@ impl LeaderClient {
         outcome.await.unwrap_or_else(|_| Err(Undecided::Unknown(format!("the stream to node {} ended", leader.id))))
     }
 
-    /// Asks the leader for a read barrier.
-    pub(crate) async fn read_index(&self, leader: Leader) -> ReadIndex {
-        let Some(member) = &leader.member else { return ReadIndex::Failed };
-        let mut client = ForwardClient::new(self.channels.shared(leader.id, &member.peer_address));
-        match tokio::time::timeout(READ_INDEX_TIMEOUT, client.read_index(ReadIndexRequest {})).await {
-            Ok(Ok(response)) => ReadIndex::Confirmed(response.into_inner().index),
-            Ok(Err(status)) if status.code() == tonic::Code::Unimplemented => ReadIndex::Unsupported,
-            _ => ReadIndex::Failed,
-        }
+    /// Asks the leader for a read barrier. If a majority has confirmed it, everything that was committed is at or before the index.
+    pub(crate) async fn read_index(&self, leader: Leader) -> Option<u64> {
+        let mut client = ForwardClient::new(self.channels.shared(leader.id, &leader.member?.peer_address));
+        let response = tokio::time::timeout(READ_INDEX_TIMEOUT, client.read_index(ReadIndexRequest {})).await;
+        Some(response.ok()?.ok()?.into_inner().index)
     }
 
     fn link_to(&self, leader: &Leader) -> Option<mpsc::Sender<Outgoing>> {
@@ -264,9 +251,8 @@ async fn receive_commands(
         for ForwardedCommand { id, command } in bundle.commands {
             match decode_command(peer, &command) {
                 Ok((request, command)) => {
-                    let hears_commits = bundle.hears_commits;
                     let outcomes = outcomes.clone();
-                    let reply = ReplyTo::Peer(Forwarded { node: peer, accepts_commits: hears_commits, id, outcomes });
+                    let reply = ReplyTo::Peer(Forwarded { node: peer, id, outcomes });
                     let submission = Submission { request, command, reply };
                     if proposer.send(submission).await.is_err() {
                         return;

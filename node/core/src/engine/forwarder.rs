@@ -3,7 +3,7 @@
 //! A retry carries the same request id, so the receipts in the state make writes exactly-once. An unwrap has no receipt, so it is
 //! not retried once it may have been applied.
 
-use crate::engine::forward_stream::{LeaderClient, ReadIndex};
+use crate::engine::forward_stream::LeaderClient;
 use crate::engine::proposer::{Decided, Outcome, ReplyTo, Submission, Undecided};
 use crate::engine::serving::Serving;
 use crate::engine::{PublishedView, View};
@@ -132,13 +132,8 @@ impl Forwarder {
             if leader.id == self.replica.id() {
                 return self.leader_is_current().await;
             }
-            let index = match self.client.read_index(leader).await {
-                ReadIndex::Confirmed(index) => Some(index),
-                // Such a leader's messages still say what it has committed.
-                ReadIndex::Unsupported => self.replica.status().cluster_committed,
-                ReadIndex::Failed => return false,
-            };
-            self.replica.watch_applied().wait_for(|applied| *applied >= index).await.is_ok()
+            let Some(index) = self.client.read_index(leader).await else { return false };
+            self.replica.watch_applied().wait_for(|applied| *applied >= Some(index)).await.is_ok()
         }
     }
 
@@ -207,7 +202,7 @@ impl Forwarder {
         is_for_caller: bool,
     ) -> Result<Decided, SubmitError> {
         if let Some(rejection) = command.rejection_mut() {
-            // The leader may run an older release.
+            // The leader may run the previous release.
             rejection.adapt_to_level(self.published.view().state.members().level());
         }
         let mut backoff = RETRY;

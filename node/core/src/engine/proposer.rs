@@ -4,8 +4,9 @@
 //! An idle leader proposes at once. While batches are in flight, the next one fills (group commit) until it is full or due
 //! (`pipeline`). With many callers, it waits briefly for half of them (`batch_delay`). The head is built after a read barrier in
 //! the leader's term, and dropped whenever it may be stale. The state machine rejects batches whose base revision no longer
-//! matches.
+//! matches. An old state gets no head until it is migrated (`migration`).
 
+mod migration;
 mod pipeline;
 mod rebase;
 
@@ -90,8 +91,6 @@ pub(crate) enum ReplyTo {
 /// The reply route of a forwarded command.
 pub(crate) struct Forwarded {
     pub(crate) node: u64,
-    /// Whether the node accepts commit notices along with outcomes.
-    pub(crate) accepts_commits: bool,
     /// The id that the node chose.
     pub(crate) id: u64,
     pub(crate) outcomes: mpsc::UnboundedSender<(u64, Outcome)>,
@@ -197,12 +196,20 @@ pub struct Proposer {
     /// Cancelled and replaced to stop waiting for the batches in flight.
     cancel: CancellationToken,
     awaited: AwaitedCommits,
+    /// The feature level of this build.
+    level: u32,
 }
 
 type Proposals = FuturesOrdered<std::pin::Pin<Box<dyn Future<Output = FinishedBatch> + Send>>>;
 
 impl Proposer {
-    pub fn new(replica: Replica, published: Arc<PublishedView>, clock: Arc<AgreedClock>, awaited: AwaitedCommits) -> Proposer {
+    pub fn new(
+        replica: Replica,
+        published: Arc<PublishedView>,
+        clock: Arc<AgreedClock>,
+        awaited: AwaitedCommits,
+        level: u32,
+    ) -> Proposer {
         let open_batch = OpenBatch::default();
         let cancel = CancellationToken::new();
         let pace = Pace::new(published.view().state.stamp());
@@ -220,6 +227,7 @@ impl Proposer {
             pipeline: Pipeline::default(),
             cancel,
             awaited,
+            level,
         }
     }
 
@@ -240,8 +248,9 @@ impl Proposer {
                 self.clock_wait_since = None;
             }
             if leading && self.head.is_none() && in_flight.is_empty() {
-                self.build_head().await;
+                self.build_head(&mut in_flight).await;
             }
+            let retries_migration = leading && self.head.is_none() && in_flight.is_empty() && self.needs_migration();
             let waits_until = self.propose_if_due(&mut in_flight);
             if let Some(until) = waits_until.filter(|until| *until != batch_wait.deadline()) {
                 batch_wait.as_mut().reset(until);
@@ -265,6 +274,7 @@ impl Proposer {
                         self.decide(submission, leading);
                     }
                 }
+                () = tokio::time::sleep(BARRIER_RETRY), if retries_migration => {}
             }
         }
         self.abandon("this node is stopping");
@@ -273,8 +283,12 @@ impl Proposer {
         }
     }
 
+    fn needs_migration(&self) -> bool {
+        node_domain::migration::is_needed(&self.published.view().state)
+    }
+
     /// Builds the head from the committed state. Without a quorum there is no head, and submissions are refused.
-    async fn build_head(&mut self) {
+    async fn build_head(&mut self, in_flight: &mut Proposals) {
         // This node's clock may be years off. With a quorum, the others' clocks are known soon.
         let clock_wait_since = *self.clock_wait_since.get_or_insert_with(Instant::now);
         if !self.clock.is_compared() && clock_wait_since.elapsed() < CLOCK_WAIT_MAX {
@@ -282,11 +296,17 @@ impl Proposer {
         }
         self.term = self.replica.status().term;
         self.pipeline = Pipeline::default();
+        let was_old = self.needs_migration();
         match self.replica.read_barrier().await {
             Ok(_) => {
                 let state = self.published.view().state.clone();
                 self.pace = Pace::new(self.clock.paced_log_time(&state));
-                self.head = Some(Head::new(state));
+                if !node_domain::migration::is_needed(&state) {
+                    self.head = Some(Head::new(state));
+                } else if was_old {
+                    // The state was old all through the barrier, so only members of this release have confirmed it.
+                    self.migrate(&state, in_flight).await;
+                }
             }
             Err(error) => {
                 tracing::debug!(%error, "the leader is not ready yet");
@@ -320,11 +340,8 @@ impl Proposer {
                 // enough.
                 let index = head.revision().0 - decision.trailing_records();
                 self.open_batch.interest.is_change |= decision.events.iter().any(node_domain::Event::is_change);
-                if let ReplyTo::Peer(Forwarded { node, accepts_commits, .. }) = reply {
+                if let ReplyTo::Peer(Forwarded { node, .. }) = reply {
                     self.open_batch.interest.callers.insert(node);
-                    if !accepts_commits {
-                        self.open_batch.interest.listeners.insert(node);
-                    }
                 }
                 let reply = planted_early_reply(reply, index, &decision, &answer);
                 self.delay.record_request();

@@ -5,6 +5,7 @@
 
 mod monitor;
 
+use crate::feature_level::PREVIOUS_RELEASE;
 use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -35,6 +36,13 @@ pub enum NotServing {
     /// A read node has no state yet.
     #[error("this read node has not joined its cluster yet; see its log")]
     ReadNodeNotJoined,
+    /// The state has this feature level, which is too low to decide on.
+    #[error(
+        "this node's data is from a release before {PREVIOUS_RELEASE} (feature level {0}), and is migrated once a majority of the \
+         voters runs this release. Start this release on the other nodes, or go back to the release that ran here before. To \
+         upgrade without an outage, go back and upgrade all nodes to {PREVIOUS_RELEASE} first; see operate/upgrade.md"
+    )]
+    NotMigrated(u32),
     /// The node has not heard from a leader since it started, or for longer than an election takes.
     #[error("this node reaches no majority of the {voters} voters; start those that are down, or see operate/region-loss.md")]
     NoLeader { voters: usize },
@@ -50,6 +58,8 @@ pub enum NotServing {
 #[derive(Clone, Debug, Default)]
 struct Evidence {
     stop_reason: Option<String>,
+    /// The feature level of a state that has to be migrated.
+    old_level: Option<u32>,
     is_read_node: bool,
     voters: usize,
     /// Whether the state is initialized and, on a read node, has the record of its joining.
@@ -64,6 +74,9 @@ struct Evidence {
 fn verdict(evidence: &Evidence) -> Result<(), NotServing> {
     if let Some(reason) = &evidence.stop_reason {
         return Err(NotServing::Stopped(reason.clone()));
+    }
+    if let Some(level) = evidence.old_level {
+        return Err(NotServing::NotMigrated(level));
     }
     if !evidence.has_joined {
         return Err(if evidence.is_read_node { NotServing::ReadNodeNotJoined } else { NotServing::NotJoined });
@@ -179,6 +192,7 @@ mod tests {
         assert!(Serving::default().check().is_err());
         for (evidence, why) in [
             (Evidence { has_joined: false, ..complete() }, NotServing::NotJoined),
+            (Evidence { old_level: Some(18), ..complete() }, NotServing::NotMigrated(18)),
             (Evidence { hears_leader: false, ..complete() }, NotServing::NoLeader { voters: 3 }),
             (Evidence { confirmed_ago: None, ..complete() }, NotServing::CatchingUp),
             (Evidence { confirmed_ago: Some(BEHIND_AFTER * 2), ..complete() }, NotServing::CatchingUp),

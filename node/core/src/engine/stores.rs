@@ -3,7 +3,6 @@
 mod checkpoint;
 mod staged;
 
-pub(crate) use checkpoint::CHECKPOINTS_LEVEL;
 pub(crate) use staged::StagedValues;
 
 use node_domain::ids::EnvironmentName;

@@ -4,6 +4,7 @@
 //! recovery.
 
 use super::{Engine, PublishedView};
+use node_domain::migration;
 use node_domain::recovery::TimelineRole;
 
 /// Why this node must not act outside its cluster.
@@ -13,7 +14,7 @@ pub enum NotLive {
     TestCopy,
     #[error("this cluster was superseded by epoch {0}; use the nodes of that epoch")]
     Superseded(u32),
-    #[error("this node has not applied the record that starts its epoch yet; try again")]
+    #[error("this node has not applied the record that starts its epoch or migrates its data yet; try again")]
     Starting,
 }
 
@@ -28,6 +29,13 @@ impl PublishedView {
 
     /// Call this before every effect outside the cluster.
     pub fn check_live(&self) -> Result<(), NotLive> {
+        self.check_timeline()?;
+        // The operator may still go back to the earlier release.
+        (!migration::is_needed(&self.view().state)).ok_or(NotLive::Starting)
+    }
+
+    /// Like [`check_live`](Self::check_live), for fencing, which must also work before a migration.
+    pub(crate) fn check_timeline(&self) -> Result<(), NotLive> {
         if let Some(successor) = self.successor.get() {
             return Err(NotLive::Superseded(*successor));
         }

@@ -78,7 +78,7 @@ impl Fence {
 
     /// The records of this epoch and later ones. `None` if the location does not answer.
     pub(super) async fn list_successions(&self, wait: Duration) -> Option<Vec<Succession>> {
-        self.engine.check_live().ok()?;
+        self.engine.forwarder.published().check_timeline().ok()?;
         let cluster = hex::encode(&self.engine.barrier.cluster());
         let epoch = self.engine.view().state.epoch();
         let read = async { self.location.store().await.ok()?.successions(&cluster, epoch).await.ok() };
@@ -87,7 +87,7 @@ impl Fence {
 
     /// Reads the owner object, and reports to health whether this node reaches the leader's backup.
     async fn read_owner(&self) -> Option<Owner> {
-        self.engine.check_live().ok()?;
+        self.engine.forwarder.published().check_timeline().ok()?;
         let cluster = hex::encode(&self.engine.barrier.cluster());
         let signer = self.engine.barrier.signer().public().to_string();
         // Read the leader's last renewal first, so that the owner object fetched next is at least as new.

@@ -39,7 +39,7 @@ pub fn signed_succession(published: &PublishedView, barrier: &Barrier) -> Vec<u8
 /// Builds this timeline's record, or `None` if it is not live or has no recorded fork. Timelines that release 0.2.0 began have no
 /// record either, because they may be test copies.
 fn succession(published: &PublishedView, barrier: &Barrier) -> Option<Succession> {
-    published.check_live().ok()?;
+    published.check_timeline().ok()?;
     let view = published.view();
     let fork = view.state.recovery().fork()?;
     let (own, earlier) = view.state.recovery().timelines().split_last()?;
@@ -67,7 +67,7 @@ impl Timelines for Announcer {
     }
 }
 
-/// Fetches a member's succession record. `None` if it has none, is down, or runs an older release.
+/// Fetches a member's succession record. `None` if it has none, or is down.
 pub(super) async fn fetch_succession(channels: &PeerChannels, member: &MemberState) -> Option<Succession> {
     let mut client = TimelinesClient::new(channels.urgent(member.id, &member.member.peer_address));
     Succession::parse(&client.succession(SuccessionRequest {}).await.ok()?.into_inner().record)

@@ -24,14 +24,8 @@ impl MemberCertificates {
         self.own.names()
     }
 
-    /// A member of an earlier release sends no names.
     pub(super) fn record(&self, member: u64, names: CertificateNames) {
-        let mut others = self.others.lock();
-        if names == CertificateNames::default() {
-            others.remove(&member);
-        } else {
-            others.insert(member, names);
-        }
+        self.others.lock().insert(member, names);
     }
 
     pub(super) fn retain(&self, is_member: impl Fn(u64) -> bool) {

@@ -5,12 +5,11 @@ use super::addresses::Addresses;
 use super::admission::REMOVED;
 use super::certificate_names::MemberCertificates;
 use super::presence::Presence;
-use super::requires_proof;
 use super::settings::MemberSettings;
 use crate::certificates::{CertificateNames, Certificates};
 use crate::clock::agreed::AgreedClock;
 use crate::config::Config;
-use crate::engine::{Barrier, PublishedView};
+use crate::engine::Barrier;
 use futures::future::join_all;
 use node_domain::ids::ClockTime;
 use proto::peer::v1 as peer;
@@ -40,7 +39,6 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 pub struct Greetings {
     /// Whether the others say that this node was removed.
     removed: Arc<AtomicBool>,
-    published: Arc<PublishedView>,
     clock: Arc<AgreedClock>,
     addresses: Arc<Addresses>,
     pub settings: Arc<MemberSettings>,
@@ -58,9 +56,7 @@ pub fn greetings_service(greetings: Greetings) -> GreetingsServer<Greetings> {
 impl greetings_server::Greetings for Greetings {
     async fn greet(&self, request: Request<peer::GreetRequest>) -> Result<Response<peer::GreetResponse>, Status> {
         let caller = request.extensions().get::<PeerIdentity>().copied();
-        if let (Some(PeerIdentity(caller)), Some(own)) = (caller, request.into_inner().own)
-            && self.accepts_addresses()
-        {
+        if let (Some(PeerIdentity(caller)), Some(own)) = (caller, request.into_inner().own) {
             let peer::Place { peer_address, client_address, zone, node_id: _ } = own;
             self.addresses.add_claim(caller, Member { peer_address, client_address, zone });
         }
@@ -92,13 +88,7 @@ pub struct LocalMember<'a> {
 }
 
 impl Greetings {
-    pub fn new(
-        local: LocalMember<'_>,
-        published: &Arc<PublishedView>,
-        clock: &Arc<AgreedClock>,
-        replica: &Replica,
-        channels: &PeerChannels,
-    ) -> Greetings {
+    pub fn new(local: LocalMember<'_>, clock: &Arc<AgreedClock>, replica: &Replica, channels: &PeerChannels) -> Greetings {
         let LocalMember { config, disk, barrier, certificates } = local;
         let clock = clock.clone();
         let replica = replica.clone();
@@ -107,22 +97,7 @@ impl Greetings {
         let certificates = MemberCertificates::new(certificates.clone(), replica.clone());
         let settings = Arc::new(MemberSettings::new(replica.id(), config, barrier, certificates));
         let presence = Arc::new(Presence::new(replica.id()));
-        Greetings {
-            removed: Arc::default(),
-            published: published.clone(),
-            clock,
-            addresses,
-            settings,
-            presence,
-            replica,
-            channels,
-        }
-    }
-
-    /// Whether announced addresses are accepted. Not while a certificate alone authenticates a peer, since a stolen one could
-    /// then displace a member.
-    fn accepts_addresses(&self) -> bool {
-        requires_proof(&self.published.view().state)
+        Greetings { removed: Arc::default(), clock, addresses, settings, presence, replica, channels }
     }
 
     pub fn replica(&self) -> &Replica {
@@ -174,7 +149,7 @@ impl Greetings {
         join_all(others.map(|member| self.greet(member))).await.into_iter().flatten().collect()
     }
 
-    /// Returns the address at which the member reaches this node: none if it is silent, or before feature level 2.
+    /// Returns the address at which the member reaches this node: none if it is silent.
     async fn greet(&self, member: &MemberState) -> Option<String> {
         let own = self.addresses.own(&self.replica).map(|own| peer::Place {
             node_id: self.replica.id(),
@@ -205,30 +180,27 @@ impl Greetings {
                 self.settings.certificates.record(member.id, names);
                 let latency_us = u64::try_from(sent_at.elapsed().as_micros() / 2).unwrap_or(0);
                 self.clock.record(member.id, Some(ClockTime(now_us.saturating_add(latency_us))));
-                if self.accepts_addresses() {
-                    // A member without a vote is often in another region, and sees the addresses of a NAT gateway.
-                    if member.voter {
-                        for id in self.replica.members().into_keys() {
-                            let address = origins.get(&id).and_then(|address| address.parse().ok());
-                            self.channels.set_reported_origin(id, member.id, address);
-                        }
+                // A member without a vote is often in another region, and sees the addresses of a NAT gateway.
+                if member.voter {
+                    for id in self.replica.members().into_keys() {
+                        let address = origins.get(&id).and_then(|address| address.parse().ok());
+                        self.channels.set_reported_origin(id, member.id, address);
                     }
-                    let (own, others): (Vec<_>, Vec<_>) =
-                        moved.into_iter().partition(|address| address.node_id == self.replica.id());
-                    others.into_iter().for_each(|address| self.addresses.add_hint(address.node_id, address.peer_address));
-                    let logged = || Some(self.replica.members().remove(&self.replica.id())?.member.peer_address);
-                    return own.into_iter().next().map(|own| own.peer_address).or_else(logged);
                 }
+                let (own, others): (Vec<_>, Vec<_>) = moved.into_iter().partition(|address| address.node_id == self.replica.id());
+                others.into_iter().for_each(|address| self.addresses.add_hint(address.node_id, address.peer_address));
+                let logged = || Some(self.replica.members().remove(&self.replica.id())?.member.peer_address);
+                return own.into_iter().next().map(|own| own.peer_address).or_else(logged);
             }
-            // The member is up, but runs an older release or does not know this node as a member.
-            Ok(Err(status)) if matches!(status.code(), Code::Unimplemented | Code::PermissionDenied) => {
+            // The member is up, but does not know this node as a member.
+            Ok(Err(status)) if status.code() == Code::PermissionDenied => {
                 self.addresses.mark_seen(member.id);
                 self.clock.record(member.id, None);
                 // One that has lost its data knows no members, and is as good as down.
-                if status.code() == Code::PermissionDenied && !status.metadata().contains_key(REMOVED) {
-                    self.presence.record_silence(member.id, sent_at);
-                } else {
+                if status.metadata().contains_key(REMOVED) {
                     self.presence.record_answer(member.id, String::new());
+                } else {
+                    self.presence.record_silence(member.id, sent_at);
                 }
                 if status.metadata().contains_key(REMOVED) && !self.removed.swap(true, Ordering::Relaxed) {
                     tracing::error!(

@@ -7,6 +7,7 @@ pub mod certificate_names;
 mod flapping;
 pub mod greetings;
 pub mod leadership;
+mod levels;
 pub mod liveness;
 pub mod moved;
 pub mod placement;
@@ -17,8 +18,8 @@ pub mod settings;
 pub mod standby;
 
 pub use admission::AdmittedPeers;
+pub use levels::PeerLevels;
 pub use proof::KeyringProof;
-pub(crate) use proof::requires_proof;
 
 use crate::engine::proposer::Decided;
 use crate::engine::{Engine, SubmitError, View};
@@ -57,13 +58,9 @@ pub async fn record_changes(engine: Arc<Engine>, replica: Replica, build: Build)
     engine.forwarder.published().wait_started().await;
     let mut ticker = tokio::time::interval(POLL_EVERY);
     ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut is_proof_required = false;
     loop {
         ticker.tick().await;
         let view = engine.view();
-        if !std::mem::replace(&mut is_proof_required, requires_proof(&view.state)) && is_proof_required {
-            tracing::info!("from now on, peers must prove that they hold the cluster's keyring");
-        }
         let members = view.state.members();
         // Report only committed changes: a recorded removal is permanent, and a recorded join uses up a node id.
         let Some(agreed) = replica.committed_members() else { continue };

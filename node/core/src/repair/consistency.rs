@@ -52,14 +52,10 @@ pub async fn check(repair: Arc<ValueRepair>, replica: Replica, digests: Arc<Dige
     let mut checked = Revision(0);
     loop {
         tokio::time::sleep(period).await;
-        let (is_supported, revision) = {
-            let view = repair.engine.view();
-            // Every release that announces a feature level supports the check's record and the digest request.
-            (view.state.is_initialized() && view.state.members().level() > 0, view.state.revision())
-        };
+        let revision = repair.engine.view().state.revision();
         let leads = replica.is_leader();
         // The previous check's own record is not new activity.
-        if !leads || !is_supported || revision.0 <= checked.0 + 1 {
+        if !leads || repair.engine.forwarder.serving().check().is_err() || revision.0 <= checked.0 + 1 {
             continue;
         }
         let Some(own) = digests.at(revision) else { continue };

@@ -25,7 +25,7 @@ use crate::certificates::Certificates;
 use crate::config::Config;
 use crate::engine::state_check::{ACCEPT_HINT, MismatchPolicy};
 use crate::kit::NodePlan;
-use crate::members::KeyringProof;
+use crate::members::{KeyringProof, PeerLevels};
 use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::address_book;
 use crate::repair::peers::RepairPeers;
@@ -33,7 +33,7 @@ use node_domain::State;
 use node_domain::recovery::{Recovered, RecoveryEvent, Timeline};
 use raft::Member;
 use raft::timeline::{next_position, read_position};
-use raft::transport::grpc::PeerChannels;
+use raft::transport::grpc::{PeerChannels, PeerTrust};
 use serde::Serialize;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -256,7 +256,8 @@ async fn check_none_running(config: &Config, platform: &Platform, survivor: &Sur
     let members = read_position(&survivor.position).map_err(boot_error(action))?.members;
     let certificates = Certificates::load(&config.tls, config.node.id)?;
     // A member is running whether it accepts or rejects this node.
-    let trust = KeyringProof::new(&survivor.local.barrier).trust(certificates.peer(), &platform.build);
+    let trust =
+        PeerTrust::new(certificates.peer(), KeyringProof::new(&survivor.local.barrier), PeerLevels::new(platform.build.level));
     let channels = PeerChannels::new(trust, platform.peers.dial());
     let running = RepairPeers::from_members(channels, members).running().await;
     if running.is_empty() {

@@ -7,7 +7,6 @@ use super::Rotation;
 use super::rekey::StagedSeal;
 use super::store::Unsealed;
 use crate::status::Refused;
-use node_domain::operation::MAINTENANCE_LEVEL;
 use proto_time::Backoff;
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,8 +22,9 @@ impl Rotation {
         let interval = self.kms.check_interval();
         let mut retry = RETRY;
         loop {
-            let is_upgraded = self.engine.view().state.members().level() >= MAINTENANCE_LEVEL;
-            let is_active = is_upgraded && self.check_leader().is_ok() && self.keys.seal_store.file().has_kms();
+            let is_active = self.engine.forwarder.serving().check().is_ok()
+                && self.check_leader().is_ok()
+                && self.keys.seal_store.file().has_kms();
             let failure = if is_active { self.follow_once().await.err() } else { None };
             let pause = if let Some(why) = &failure {
                 tracing::warn!(%why, "the seal cannot follow the rotation of its KMS key");

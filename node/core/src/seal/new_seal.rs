@@ -10,14 +10,10 @@ use super::store::Unsealed;
 use super::unseal_key::stretch_passphrase;
 use crate::status::Refused;
 use futures::future::{Either, try_join_all};
-use node_domain::operation::RECOVERY_LEVEL;
 use proto::v1;
 use storage_crypto::seal_file::KMS_SEALS_MAX;
-use storage_crypto::{Entropy, Kdf, Key, KmsSeal, SealFile, SealKey, SealKind, SealedWith, Share};
+use storage_crypto::{Entropy, Kdf, Key, KmsSeal, SealFile, SealKey, SealedWith, Share};
 use zeroize::Zeroizing;
-
-/// The feature level from which every member can open a seal of the kind `vault-transit`.
-const TRANSIT_SEAL_LEVEL: u32 = 7;
 
 /// The seals that a request asks for.
 pub struct SealSpec {
@@ -91,21 +87,6 @@ impl SealSpec {
         self.offline.is_some()
     }
 
-    /// Refuses a seal file that a member at this feature level could not read.
-    pub(super) fn check_level(&self, level: u32) -> Result<(), Refused> {
-        let is_several = self.offline.is_some() || self.kms.len() > 1 || self.extended.is_some();
-        let (needed, what) = match self.kms.first().map(|seal| seal.kind) {
-            Some(_) if is_several => (RECOVERY_LEVEL, "a file with several seals"),
-            None | Some(SealKind::AwsKms) => return Ok(()),
-            Some(SealKind::VaultTransit) => (TRANSIT_SEAL_LEVEL, "a Vault transit seal"),
-            Some(_) => (RECOVERY_LEVEL, "this kind of seal"),
-        };
-        if level >= needed {
-            return Ok(());
-        }
-        Err(Refused::failed_precondition(format!("some nodes run a release that cannot open {what}. Upgrade every node first")))
-    }
-
     /// Generates the seal key, and has each new KMS key encrypt it. Nothing is stored.
     pub async fn create(self, seal_kms: &SealKms, cluster: [u8; 16]) -> Result<NewSeal, Refused> {
         let is_one_of_several = self.kms_names().len() > 1;
@@ -175,20 +156,4 @@ impl OfflineSeal {
 
 fn invalid(error: impl std::fmt::Display) -> Refused {
     Refused::invalid_argument(error.to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn seals_that_an_older_member_cannot_read_wait_for_the_upgrade() {
-        for (kms, key_file, is_old) in
-            [("", true, true), ("aws:k", false, true), ("aws:k", true, false), ("pkcs11:t/k", false, false)]
-        {
-            let spec = SealSpec::parse(v1::RekeyRequest { kms: kms.into(), key_file, ..Default::default() }, None).unwrap();
-            assert_eq!(spec.check_level(RECOVERY_LEVEL - 1).is_ok(), is_old, "{kms} {key_file}");
-            assert!(spec.check_level(RECOVERY_LEVEL).is_ok());
-        }
-    }
 }

@@ -14,7 +14,6 @@ use super::kms::SealKms;
 use super::{SealStore, remote_kms};
 use crate::engine::snapshots::Snapshots;
 use crate::engine::{Barrier, PublishedView};
-use crate::members::requires_proof;
 use proto::peer::v1 as peer;
 use proto::peer::v1::keys_client::KeysClient;
 use proto::peer::v1::keys_server::{Keys, KeysServer};
@@ -43,11 +42,6 @@ impl NodeKeys {
         let mut needed = self.snapshots.roots()?;
         needed.extend(self.barrier.roots_in(&self.published.view().state));
         Ok(needed)
-    }
-
-    /// This node's seal file for another member, and the key that opens it, in a form that every member reads.
-    pub(crate) fn offer(&self) -> (Vec<u8>, Vec<u8>) {
-        if requires_proof(&self.published.view().state) { self.seal_store.offer() } else { self.seal_store.offer_to_older() }
     }
 
     /// Installs another node's seal file.
@@ -101,7 +95,7 @@ impl Keys for KeysService {
     }
 
     async fn fetch(&self, _request: Request<peer::FetchRequest>) -> Result<Response<peer::FetchResponse>, Status> {
-        let (seal_file, handover) = self.keys.offer();
+        let (seal_file, handover) = self.keys.seal_store.offer();
         Ok(Response::new(peer::FetchResponse { seal_file: seal_file.into(), handover: handover.into() }))
     }
 }

@@ -46,7 +46,6 @@ impl Rotation {
         self.check_leader()?;
         let existing = request.keep_others.then(|| self.keys.seal_store.unsealed());
         let spec = SealSpec::parse(request, existing)?;
-        spec.check_level(self.engine.view().state.members().level())?;
         let spec = spec.with_remote(self.remote_kms_keys().await?);
         let needs_proof = spec.has_offline_seal();
         let new_seal = spec.create(&self.kms, current.cluster()).await?;

@@ -133,7 +133,7 @@ impl Rotation {
 
     /// Sends this node's seal file to these members. On success it is durable on all of them.
     pub(super) async fn distribute(&self, members: impl Iterator<Item = &MemberState>) -> Result<(), Refused> {
-        let (file, handover) = self.keys.offer();
+        let (file, handover) = self.keys.seal_store.offer();
         for (at, member) in members.enumerate() {
             self.peers.adopt(member, &file, &handover).await.map_err(Refused::failed_precondition)?;
             fault::point(&format!("seal file: handed to {}", at + 1));

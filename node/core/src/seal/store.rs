@@ -107,13 +107,6 @@ impl SealStore {
         (seal.file.to_json(), handover)
     }
 
-    /// Like [`offer`](Self::offer), in the format that older releases read.
-    pub(crate) fn offer_to_older(&self) -> (Vec<u8>, Vec<u8>) {
-        let seal = self.seal.lock();
-        let handover = seal.key.wrap_for_legacy_peer(&seal.keyring, &seal.file.cluster(), seal.file.generation(), &*self.entropy);
-        (seal.file.to_json(), handover)
-    }
-
     /// Adopts a newer seal file from another node. `needed` are the root key versions that this node still uses, and `root` is
     /// the active one. Blocking; durable on return.
     pub fn adopt(&self, json: &[u8], handover: &[u8], needed: &BTreeSet<u32>, root: u32) -> Result<u64, SealStoreError> {

@@ -65,7 +65,9 @@ impl Observations {
 
     fn quorum(&self) -> Indicator {
         match (&self.serving, self.status.leader, self.silence) {
-            (Err(why @ (NotServing::NotJoined | NotServing::ReadNodeNotJoined)), ..) => fail("quorum", why.to_string()),
+            (Err(why @ (NotServing::NotJoined | NotServing::ReadNodeNotJoined | NotServing::NotMigrated(_))), ..) => {
+                fail("quorum", why.to_string())
+            }
             (Err(NotServing::NoLeader { .. } | NotServing::Stopped(_)), leader, silence) => {
                 self.no_quorum(&match (leader, silence) {
                     (None, _) => "no leader is known".to_owned(),

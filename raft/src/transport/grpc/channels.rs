@@ -257,7 +257,7 @@ struct ConnectError {
     cause: io::Error,
 }
 
-/// Whether a call reached its node, but one side rejected the other's proof of membership.
+/// Whether a call reached its node, but one side rejected the other's proof of membership or its release.
 #[must_use]
 pub fn is_not_accepted(status: &Status) -> bool {
     connect_error(status).and_then(|failed| failed.cause.get_ref()).is_some_and(|cause| cause.is::<NotAccepted>())

@@ -3,7 +3,7 @@
 //! Every node has a certificate from the cluster's CA with the DNS name `node-<id>`. A client verifies that it has reached the
 //! intended node. A server takes the caller's id from its certificate ([`PeerIdentity`]), never from a Raft message, and refuses
 //! messages that name another node as leader or candidate. Since a certificate file can be stolen, both sides also exchange a
-//! [`Proof`] of membership first.
+//! [`Proof`] of membership first. A [`LevelPolicy`] keeps out releases that are too old.
 
 mod channels;
 mod client;
@@ -11,6 +11,7 @@ pub(crate) mod compat;
 mod dial;
 mod handshake_limit;
 mod identity;
+mod level;
 pub(crate) mod message;
 mod origins;
 mod proof;
@@ -26,6 +27,7 @@ pub use client::{GrpcTransport, Link};
 pub use dial::{Dial, TcpDial, connect_tcp};
 pub use handshake_limit::network;
 pub use identity::{PeerIdentity, peer_name};
+pub use level::{LevelPolicy, PeerBuild};
 pub use proof::{CHALLENGE_BYTES, Challenge, PROOF_BYTES_MAX, Proof};
 pub use server::serve_peer;
 pub use service::{RaftService, raft_service};

@@ -1,11 +1,11 @@
 //! The exchange of membership proofs, between the TLS handshake and HTTP/2.
 //!
 //! ```text
-//! client → server: length u16 | proof
-//! server → client: length u16 | proof        length 0: the client's proof was rejected
+//! client → server: level u32 | length u16 | proof
+//! server → client: level u32 | length u16 | proof        length 0: the client was rejected
 //! ```
 //! Each proof answers a challenge from the TLS exporter, bound to the connection, the direction and both node ids. So it cannot
-//! be replayed, and no state is needed. ALPN negotiates the exchange: [`ALPN_PROOF`], or plain `h2` with older releases.
+//! be replayed, and no state is needed. ALPN negotiates whether the [levels](super::level) are sent.
 
 use std::{io, sync::Arc};
 
@@ -16,11 +16,6 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 pub const CHALLENGE_BYTES: usize = 32;
 /// The longest proof that is read.
 pub const PROOF_BYTES_MAX: usize = 4096;
-
-/// The ALPN protocol of a connection that begins with proofs.
-pub(super) const ALPN_PROOF: &[u8] = b"holdfast-ring/1";
-/// The ALPN protocol of a connection without proofs.
-pub(super) const ALPN_H2: &[u8] = b"h2";
 
 const LABEL: &[u8] = b"EXPORTER-holdfast-ring-1";
 
@@ -37,33 +32,24 @@ pub trait Proof: Send + Sync + 'static {
     /// # Errors
     /// The reason, phrased to follow "node 2 is not accepted: ".
     fn verify(&self, challenge: &Challenge, response: &[u8]) -> Result<(), String>;
-
-    /// The reason why proofs are now mandatory, for the error message. `None` if peers without one are accepted.
-    fn why_required(&self) -> Option<&'static str>;
 }
 
-/// The peer has a valid certificate, but one side's membership proof was missing or rejected.
+/// The peer has a valid certificate, but one side rejected the other's membership proof or release.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NotAccepted {
     #[error("node {0} is not accepted: {1}")]
     ByThisNode(u64, String),
-    #[error("node {0} rejected this node's proof of membership: see its log")]
+    #[error("node {0} rejected this node's proof of membership or its release: see its log")]
     ByPeer(u64),
 }
 
 impl NotAccepted {
-    fn by_this_node(peer: u64, why: impl Into<String>) -> io::Error {
+    pub(super) fn by_this_node(peer: u64, why: impl Into<String>) -> io::Error {
         io::Error::new(io::ErrorKind::PermissionDenied, NotAccepted::ByThisNode(peer, why.into()))
     }
 
     fn by_peer(peer: u64) -> io::Error {
         io::Error::new(io::ErrorKind::PermissionDenied, NotAccepted::ByPeer(peer))
-    }
-
-    /// The error for a peer that sends no proof although one is required.
-    pub(super) fn unproven(peer: u64, why: &str) -> io::Error {
-        let older = "it runs an older release, which does not prove that it belongs to the cluster";
-        NotAccepted::by_this_node(peer, format!("{older}, and {why}"))
     }
 }
 
@@ -93,45 +79,52 @@ impl Challenges {
     }
 }
 
-/// Sends this node's proof, then verifies the server's.
+/// Sends this node's level and proof, then verifies the server's proof. Returns the server's level, if levels are sent.
 pub(super) async fn exchange_as_client(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     proof: &Arc<dyn Proof>,
     challenges: &Challenges,
+    own_level: Option<u32>,
     peer: u64,
-) -> io::Result<()> {
-    write(stream, &proof.prove(&challenges.client)).await?;
-    let response = read(stream, peer).await?;
+) -> io::Result<Option<u32>> {
+    write(stream, own_level, &proof.prove(&challenges.client)).await?;
+    let (level, response) = read(stream, own_level.is_some(), peer).await?;
     if response.is_empty() {
         return Err(NotAccepted::by_peer(peer));
     }
-    proof.verify(&challenges.server, &response).map_err(|why| NotAccepted::by_this_node(peer, why))
+    proof.verify(&challenges.server, &response).map_err(|why| NotAccepted::by_this_node(peer, why))?;
+    Ok(level)
 }
 
-/// Verifies the client's proof, and only then sends this node's.
+/// Verifies the client's proof and level, and only then sends this node's proof. Returns the client's level, if levels are sent.
 pub(super) async fn exchange_as_server(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     proof: &Arc<dyn Proof>,
     challenges: &Challenges,
+    own_level: Option<u32>,
     peer: u64,
-) -> io::Result<()> {
-    let response = read(stream, peer).await?;
-    if let Err(why) = proof.verify(&challenges.client, &response) {
+    check_level: impl FnOnce(Option<u32>) -> Result<(), String>,
+) -> io::Result<Option<u32>> {
+    let (level, response) = read(stream, own_level.is_some(), peer).await?;
+    if let Err(why) = proof.verify(&challenges.client, &response).and_then(|()| check_level(level)) {
         // Best effort: lets the peer log the rejection.
-        let _ = write(stream, &[]).await;
+        let _ = write(stream, own_level, &[]).await;
         let _ = stream.shutdown().await;
         return Err(NotAccepted::by_this_node(peer, why));
     }
-    write(stream, &proof.prove(&challenges.server)).await
+    write(stream, own_level, &proof.prove(&challenges.server)).await?;
+    Ok(level)
 }
 
-async fn write(stream: &mut (impl AsyncWrite + Unpin), response: &[u8]) -> io::Result<()> {
+async fn write(stream: &mut (impl AsyncWrite + Unpin), level: Option<u32>, response: &[u8]) -> io::Result<()> {
     let length = u16::try_from(response.len()).map_err(io::Error::other)?;
-    stream.write_all(&[&length.to_be_bytes(), response].concat()).await?;
+    let level = level.map_or_default(|level| level.to_be_bytes().to_vec());
+    stream.write_all(&[&level[..], &length.to_be_bytes(), response].concat()).await?;
     stream.flush().await
 }
 
-async fn read(stream: &mut (impl AsyncRead + Unpin), peer: u64) -> io::Result<Vec<u8>> {
+async fn read(stream: &mut (impl AsyncRead + Unpin), has_level: bool, peer: u64) -> io::Result<(Option<u32>, Vec<u8>)> {
+    let level = if has_level { Some(stream.read_u32().await?) } else { None };
     let length = usize::from(stream.read_u16().await?);
     if length > PROOF_BYTES_MAX {
         return Err(NotAccepted::by_this_node(
@@ -141,7 +134,7 @@ async fn read(stream: &mut (impl AsyncRead + Unpin), peer: u64) -> io::Result<Ve
     }
     let mut response = vec![0; length];
     stream.read_exact(&mut response).await?;
-    Ok(response)
+    Ok((level, response))
 }
 
 #[cfg(test)]
@@ -161,10 +154,6 @@ mod tests {
         fn verify(&self, challenge: &Challenge, shown: &[u8]) -> Result<(), String> {
             if shown == self.prove(challenge) { Ok(()) } else { Err("it says another word".to_owned()) }
         }
-
-        fn why_required(&self) -> Option<&'static str> {
-            None
-        }
     }
 
     const CHALLENGES: Challenges = Challenges { client: [1; CHALLENGE_BYTES], server: [2; CHALLENGE_BYTES] };
@@ -174,10 +163,10 @@ mod tests {
     }
 
     /// What node 1, which knows `own`, makes of a caller that sends `bytes` and waits; and what it sends back.
-    fn answered(own: u8, bytes: &[u8]) -> (Option<io::Result<()>>, Vec<u8>) {
+    fn answered(own: u8, bytes: &[u8]) -> (Option<io::Result<Option<u32>>>, Vec<u8>) {
         let (mut here, mut there) = tokio::io::duplex(2 * PROOF_BYTES_MAX);
         there.write_all(bytes).now_or_never().expect("there is room").expect("nobody has closed it");
-        let outcome = exchange_as_server(&mut here, &word(own), &CHALLENGES, 2).now_or_never();
+        let outcome = exchange_as_server(&mut here, &word(own), &CHALLENGES, None, 2, |_| Ok(())).now_or_never();
         drop(here);
         let mut back = Vec::new();
         there.read_to_end(&mut back).now_or_never().expect("it is closed").expect("it can be read");
@@ -195,10 +184,10 @@ mod tests {
             let caller = word(caller);
             let called = word(called);
             let (calls, answers) = tokio::join!(
-                exchange_as_client(&mut one, &caller, &CHALLENGES, 2),
-                exchange_as_server(&mut other, &called, &CHALLENGES, 1)
+                exchange_as_client(&mut one, &caller, &CHALLENGES, Some(20), 2),
+                exchange_as_server(&mut other, &called, &CHALLENGES, Some(21), 1, |_| Ok(()))
             );
-            assert_eq!((calls.is_ok(), answers.is_ok()), (accepted, accepted));
+            assert_eq!((calls.ok(), answers.ok()), (accepted.then_some(Some(21)), accepted.then_some(Some(20))));
         }
     }
 
@@ -208,7 +197,7 @@ mod tests {
         // The node that was called knows no word, and sends back what it was shown.
         let own = frame(&Word(7).prove(&CHALLENGES.client));
         there.write_all(&own).now_or_never().unwrap().unwrap();
-        let refused = exchange_as_client(&mut here, &word(7), &CHALLENGES, 2).now_or_never().unwrap().unwrap_err();
+        let refused = exchange_as_client(&mut here, &word(7), &CHALLENGES, None, 2).now_or_never().unwrap().unwrap_err();
         assert_eq!(refused.to_string(), "node 2 is not accepted: it says another word");
     }
 

@@ -105,7 +105,7 @@ impl Port {
             return self.refusals.log(from, &io::Error::other("too many peer connections are open on this node"));
         };
         // Read nodes announce their own IP address, and get a new id when they restart.
-        let origin = from.map(|from| from.ip().to_canonical()).filter(|_| stream.is_proven() && !crate::is_read_node(peer.0));
+        let origin = from.map(|from| from.ip().to_canonical()).filter(|_| !crate::is_read_node(peer.0));
         let opened = Instant::now();
         if let Some(address) = origin {
             self.trust.origins().record_connection(peer.0, address, opened);

@@ -170,7 +170,6 @@ fn build_server_config(
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain, key)
         .map_err(setup_error)?;
-    config.alpn_protocols = vec![b"h2".to_vec()];
     // A resumed session presents no certificate, so a replaced one would remain usable.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     config.send_tls13_tickets = 0;
@@ -188,7 +187,6 @@ fn build_client_config(
         .with_root_certificates(roots)
         .with_client_auth_cert(chain, key)
         .map_err(setup_error)?;
-    config.alpn_protocols = vec![b"h2".to_vec()];
     config.resumption = Resumption::disabled();
     Ok(config)
 }

@@ -1,54 +1,42 @@
-//! Authenticates peer connections: first the certificate, then the membership proof.
+//! Authenticates peer connections: first the certificate, then the membership proof and the feature level.
 
 use std::{
     io,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
-    time::Duration,
 };
 
-use futures::{FutureExt, future::BoxFuture};
 use rustls::{ServerConfig, pki_types::ServerName};
-use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf},
-    time,
-};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 use super::{
     PeerIdentity, PeerStream, PeerTls,
     handshake_limit::HandshakeLimiter,
     identity::{self, Subject},
+    level::{self, ALPN, ALPN_WITHOUT_LEVEL, LevelPolicy, PeerBuild},
     origins::Origins,
     peer_name,
-    proof::{self, ALPN_H2, ALPN_PROOF, Challenges, NotAccepted, Proof},
+    proof::{self, Challenges, NotAccepted, Proof},
 };
 use crate::read_node::is_read_node;
-
-/// How often a connection without proofs checks whether they have become mandatory.
-const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Performs mutual authentication at the start of each peer connection.
 #[derive(Clone)]
 pub struct PeerTrust {
     tls: Arc<PeerTls>,
-    proof: Option<Arc<dyn Proof>>,
+    proof: Arc<dyn Proof>,
+    levels: Arc<dyn LevelPolicy>,
     limiter: Arc<HandshakeLimiter>,
     origins: Arc<Origins>,
 }
 
 impl PeerTrust {
-    /// Requires only a certificate from the cluster's CA.
+    /// Requires a certificate from the cluster's CA, a membership proof, and a build that `levels` accepts.
     #[must_use]
-    pub fn certificates_only(tls: Arc<PeerTls>) -> PeerTrust {
-        PeerTrust { tls, proof: None, limiter: Arc::default(), origins: Arc::default() }
-    }
-
-    /// Also requires a membership proof, at least from every peer that supports one.
-    #[must_use]
-    pub fn with_proof(tls: Arc<PeerTls>, proof: Arc<dyn Proof>) -> PeerTrust {
-        PeerTrust { tls, proof: Some(proof), limiter: Arc::default(), origins: Arc::default() }
+    pub fn new(tls: Arc<PeerTls>, proof: Arc<dyn Proof>, levels: Arc<dyn LevelPolicy>) -> PeerTrust {
+        PeerTrust { tls, proof, levels, limiter: Arc::default(), origins: Arc::default() }
     }
 
     /// This node's id.
@@ -66,10 +54,9 @@ impl PeerTrust {
         &self.origins
     }
 
-    /// The ALPN protocols to offer, in order of preference.
-    fn protocols(&self) -> Vec<Vec<u8>> {
-        let proven = self.proof.as_ref().map(|_| ALPN_PROOF.to_vec());
-        proven.into_iter().chain([ALPN_H2.to_vec()]).collect()
+    /// The level to send under the negotiated protocol.
+    fn level_to_send(&self, protocol: Option<&[u8]>) -> io::Result<Option<u32>> {
+        Ok(level::is_sent(protocol)?.then(|| self.levels.level()))
     }
 
     /// Runs the client handshake: verifies that the peer is node `target`, and authenticates to it.
@@ -77,51 +64,47 @@ impl PeerTrust {
         stream.set_nodelay()?;
         let name = ServerName::try_from(peer_name(target)).map_err(io::Error::other)?;
         let connector = TlsConnector::from(self.tls.client_config());
-        let mut stream = connector.with_alpn(self.protocols()).connect(name, stream).await?;
+        let mut stream = connector.with_alpn(protocols()).connect(name, stream).await?;
         let connection = stream.get_ref().1;
-        let Some(proof) = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(ALPN_PROOF)) else {
-            return self.allow_unproven(TlsStream::Client(stream), target);
-        };
+        let own_level = self.level_to_send(connection.alpn_protocol())?;
         let challenges = Challenges::on_client(connection, self.id(), target)?;
         if is_read_node(self.id()) {
             stream.write_u64(self.id()).await?;
         }
-        proof::exchange_as_client(&mut stream, proof, &challenges, target).await?;
-        Ok(PeerConnection { stream: TlsStream::Client(stream), expiry: Expiry::Never })
+        let level = proof::exchange_as_client(&mut stream, &self.proof, &challenges, own_level, target).await?;
+        let peer = PeerBuild { node: target, level, is_caller: false };
+        let connection = PeerConnection { stream: TlsStream::Client(stream), peer, levels: self.levels.clone() };
+        connection.check_level()?;
+        Ok(connection)
     }
 
     /// Runs the server handshake, and returns the caller's verified identity.
     pub(super) async fn accept(&self, stream: PeerStream) -> io::Result<(PeerConnection, PeerIdentity)> {
         stream.set_nodelay()?;
         let mut config = ServerConfig::clone(&self.tls.server_config());
-        config.alpn_protocols = self.protocols();
+        config.alpn_protocols = protocols();
         let mut stream = TlsAcceptor::from(Arc::new(config)).accept(stream).await?;
         let connection = stream.get_ref().1;
         let certificate = connection.peer_certificates().and_then(|chain| chain.first());
         // The TLS verifier requires a client certificate, which is the only source of the peer's identity.
         let certificate = certificate.ok_or_else(|| io::Error::other("peer showed no certificate"))?;
-        let proof = self.proof.as_ref().filter(|_| connection.alpn_protocol() == Some(ALPN_PROOF));
-        let peer = PeerIdentity(match identity::parse_subject(certificate).map_err(io::Error::other)? {
+        let own_level = self.level_to_send(connection.alpn_protocol())?;
+        let node = match identity::parse_subject(certificate).map_err(io::Error::other)? {
             Subject::Node(id) => id,
-            Subject::ReadNode if proof.is_some() => read_node_id(&mut stream).await?,
-            Subject::ReadNode => return Err(io::Error::other("a read node must prove that it holds the keyring")),
-        });
-        let Some(proof) = proof else {
-            return Ok((self.allow_unproven(TlsStream::Server(stream), peer.0)?, peer));
+            Subject::ReadNode => read_node_id(&mut stream).await?,
         };
-        let challenges = Challenges::on_server(stream.get_ref().1, peer.0, self.id())?;
-        proof::exchange_as_server(&mut stream, proof, &challenges, peer.0).await?;
-        Ok((PeerConnection { stream: TlsStream::Server(stream), expiry: Expiry::Never }, peer))
+        let challenges = Challenges::on_server(stream.get_ref().1, node, self.id())?;
+        let build = |level| PeerBuild { node, level, is_caller: true };
+        let check_level = |level| self.levels.check(build(level));
+        let level = proof::exchange_as_server(&mut stream, &self.proof, &challenges, own_level, node, check_level).await?;
+        let connection = PeerConnection { stream: TlsStream::Server(stream), peer: build(level), levels: self.levels.clone() };
+        Ok((connection, PeerIdentity(node)))
     }
+}
 
-    /// Allows a connection without proofs for as long as they are not mandatory.
-    fn allow_unproven(&self, stream: TlsStream<PeerStream>, peer: u64) -> io::Result<PeerConnection> {
-        let Some(proof) = self.proof.clone() else { return Ok(PeerConnection { stream, expiry: Expiry::Never }) };
-        match proof.why_required() {
-            Some(why) => Err(NotAccepted::unproven(peer, why)),
-            None => Ok(PeerConnection { stream, expiry: Expiry::Pending(wait_until_required(proof, peer).boxed()) }),
-        }
-    }
+/// The ALPN protocols to offer, in order of preference.
+fn protocols() -> Vec<Vec<u8>> {
+    vec![ALPN.to_vec(), ALPN_WITHOUT_LEVEL.to_vec()]
 }
 
 /// The id that a read node states before its proof. The proof covers both ids, so a read node that took over another's address is not
@@ -135,57 +118,29 @@ async fn read_node_id(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<u64> 
     }
 }
 
-/// Waits until proofs become mandatory, and returns the error that closes the connection.
-async fn wait_until_required(proof: Arc<dyn Proof>, peer: u64) -> io::Error {
-    loop {
-        time::sleep(RECHECK_INTERVAL).await;
-        if let Some(why) = proof.why_required() {
-            let refusal = NotAccepted::unproven(peer, why);
-            tracing::warn!(peer, %refusal, "closed a peer connection that was opened before proofs of membership were required");
-            return refusal;
-        }
-    }
-}
-
-/// An authenticated connection to a node.
+/// An authenticated connection to a node. It fails as soon as the peer's build is no longer accepted.
 pub(super) struct PeerConnection {
     stream: TlsStream<PeerStream>,
-    expiry: Expiry,
+    peer: PeerBuild,
+    levels: Arc<dyn LevelPolicy>,
 }
 
 impl PeerConnection {
-    /// Whether the peer has proved its membership, and not only shown a certificate.
-    pub(super) fn is_proven(&self) -> bool {
-        self.stream.get_ref().1.alpn_protocol() == Some(ALPN_PROOF)
+    fn check_level(&self) -> io::Result<()> {
+        self.levels.check(self.peer).map_err(|why| NotAccepted::by_this_node(self.peer.node, why))
     }
-}
-
-/// Closes a connection without proofs once they become mandatory.
-enum Expiry {
-    Never,
-    Pending(BoxFuture<'static, io::Error>),
-    Expired,
 }
 
 impl AsyncRead for PeerConnection {
     fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        // HTTP/2 is always reading, so an error here closes the connection and any calls on it.
-        match &mut self.expiry {
-            Expiry::Never => {}
-            Expiry::Pending(expiry) => {
-                if let Poll::Ready(refusal) = expiry.poll_unpin(context) {
-                    self.expiry = Expiry::Expired;
-                    return Poll::Ready(Err(refusal));
-                }
-            }
-            Expiry::Expired => return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
-        }
+        self.check_level()?;
         Pin::new(&mut self.stream).poll_read(context, buffer)
     }
 }
 
 impl AsyncWrite for PeerConnection {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.check_level()?;
         Pin::new(&mut self.stream).poll_write(context, bytes)
     }
 
@@ -194,6 +149,7 @@ impl AsyncWrite for PeerConnection {
         context: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        self.check_level()?;
         Pin::new(&mut self.stream).poll_write_vectored(context, slices)
     }
 

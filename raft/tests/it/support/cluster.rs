@@ -13,7 +13,7 @@ use raft::{
     Epoch, Machine, Member, ProposeError, Replica, ReplicaConfig, ReplicaStatus, Reply, Role,
     transport::{
         channel::Hub,
-        grpc::{GrpcTransport, PeerChannels, PeerTls, PeerTrust, raft_service, serve_peer},
+        grpc::{GrpcTransport, PeerChannels, PeerTls, raft_service, serve_peer},
     },
 };
 use storage::MemoryDisk;
@@ -21,7 +21,7 @@ use tempfile::TempDir;
 use tokio::{net::TcpListener, sync::oneshot, task::JoinHandle};
 use tonic::service::Routes;
 
-use super::{certificates::TestCa, log::TestLog, machine::MemoryMachine, proxy::Links, wait_for};
+use super::{certificates::TestCa, log::TestLog, machine::MemoryMachine, proxy::Links, trust::trust_certificates, wait_for};
 
 /// The transport of a test cluster.
 pub(crate) enum Net {
@@ -162,7 +162,7 @@ impl TestCluster {
                 (replica, None)
             }
             Net::Grpc { authority, links, listeners } => {
-                let trust = PeerTrust::certificates_only(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
+                let trust = trust_certificates(Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap()));
                 let channels = PeerChannels::new(trust.clone(), Arc::new(links.dial_from(id)));
                 let transport = GrpcTransport::new(channels, Epoch::default());
                 let replica = Replica::start(id, self.config.clone(), wal.wal(), machine, transport).await.unwrap();

@@ -5,6 +5,7 @@ pub(crate) mod cluster;
 pub(crate) mod log;
 pub(crate) mod machine;
 pub(crate) mod proxy;
+pub(crate) mod trust;
 
 use std::{future::Future, time::Duration};
 

@@ -1,7 +1,8 @@
 //! Gathers the evidence for [`Serving`](super::Serving): contact with the leader, and confirmations that this node is up to date.
 
-use super::{BEHIND_AFTER, CONFIRM_EVERY, Evidence};
+use super::{BEHIND_AFTER, CONFIRM_EVERY, Evidence, NotServing};
 use crate::engine::Engine;
+use node_domain::migration;
 use proto_time::Backoff;
 use raft::{Replica, Role};
 use std::sync::Arc;
@@ -16,6 +17,9 @@ const SILENCE_MIN: Duration = Duration::from_secs(2);
 const ELECTION_TIMEOUTS: u32 = 3;
 /// How often a node that does not serve looks again.
 const POLL_EVERY: Duration = Duration::from_millis(25);
+/// A migration with a majority at hand is over before the first reminder.
+const REMIND_AFTER: Duration = Duration::from_secs(5);
+const REMIND_EVERY: Duration = Duration::from_secs(30);
 const RETRY: Backoff = Backoff::from_millis(10, 200);
 
 impl Engine {
@@ -25,6 +29,18 @@ impl Engine {
         tokio::select! {
             () = self.evaluate_regularly(&replica, &confirmed) => {}
             () = self.confirm_regularly(&replica, &confirmed) => {}
+            () = self.remind_of_migration() => {}
+        }
+    }
+
+    /// Logs what the operator has to do while the state waits for its migration. Never returns.
+    async fn remind_of_migration(&self) {
+        sleep(REMIND_AFTER).await;
+        loop {
+            if let Err(why @ NotServing::NotMigrated(_)) = self.forwarder.serving().check() {
+                tracing::warn!("{why}");
+            }
+            sleep(REMIND_EVERY).await;
         }
     }
 
@@ -66,6 +82,7 @@ impl Engine {
         let is_announced = || view.state.members().build(self.node_id).is_some();
         Evidence {
             stop_reason: None,
+            old_level: migration::is_needed(&view.state).then(|| view.state.members().level()),
             is_read_node,
             voters: replica.voters().len(),
             has_joined: view.state.is_initialized() && (!is_read_node || is_announced()),

@@ -8,9 +8,6 @@ use std::io;
 use std::sync::atomic::Ordering;
 use storage::materialized::MaterializedError;
 
-/// Builds below this feature level move the system database's marker before they sync, and rewrite older rows in their replay. None
-/// of them can have run since a snapshot at this level.
-pub(crate) const CHECKPOINTS_LEVEL: u32 = 19;
 /// Marker file, from the discovery of a damaged row until the next snapshot.
 const DAMAGED: &str = ".damaged";
 

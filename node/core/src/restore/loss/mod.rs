@@ -16,6 +16,8 @@ pub use report::{ChangeList, Loss, LostChange};
 use node_domain::decide::after_restore::{AfterRestore, Restore};
 use node_domain::identity::IdentityEvent;
 use node_domain::ids::{ClockTime, PrincipalName, Stamp};
+use node_domain::migration::{self, LEVEL_MIN};
+use node_domain::operation::NEWEST_LEVEL;
 use node_domain::{Decision, Event, State};
 use proto_record::codec::{self, Kind};
 use records::Record;
@@ -44,7 +46,8 @@ pub(super) async fn assess(
     reapply: Reapply,
     now: ClockTime,
 ) -> Result<(Loss, Vec<Event>), StoreError> {
-    let mut replay = Replay { restored, current: restored.clone(), events: Vec::new(), bytes: 0, loss: Loss::default() };
+    let mut replay =
+        Replay { restored, current: migrated(restored, reapply), events: Vec::new(), bytes: 0, loss: Loss::default() };
     let mut versions = Versions::default();
     // An abandoned timeline may come from a trial restore, so its revocations are reported but not reapplied.
     let followed: BTreeSet<u32> = sources.followed.entries.iter().map(|entry| entry.epoch).chain([restored.epoch()]).collect();
@@ -59,9 +62,18 @@ pub(super) async fn assess(
     Ok((loss, events))
 }
 
+/// The restored state at the level that the first log entry gives it before the reapplied events.
+fn migrated(restored: &State, reapply: Reapply) -> State {
+    let level = if reapply == Reapply::WithTokens { LEVEL_MIN } else { NEWEST_LEVEL };
+    let decision = migration::decision(restored, level, restored.stamp(), [0; 16], String::new());
+    let mut state = restored.clone();
+    // If the migration does not apply, the restore fails when it builds that entry.
+    if decision.events.is_empty() || state.apply(&decision).is_ok() { state } else { restored.clone() }
+}
+
 struct Replay<'a> {
     restored: &'a State,
-    /// The restored state with `events` applied.
+    /// The restored state with the migration and `events` applied.
     current: State,
     events: Vec<Event>,
     bytes: usize,
