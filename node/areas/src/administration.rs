@@ -3,8 +3,7 @@
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
 use node_domain::areas::administration::{
-    ADMISSIONS_LEVEL, AdministrationCommand, AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee,
-    Workload,
+    AdministrationCommand, AdministrationSystemCommand, GrantRecord, GrantTerms, Grantee, Workload,
 };
 use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::ids::{IdentityName, PolicyName, Stamp};
@@ -70,19 +69,15 @@ impl AdministrationService {
 
     async fn end_grant(&self, call: Call<v1::EndGrantRequest>) -> Reply<v1::AdministrationResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyGrantEnd);
-        // A leader of an earlier release cannot decode the command.
-        let supported = self.0.view().state.check_feature(END_GRANT_LEVEL, "ending a temporary grant");
         let grantee = admin_requests::resolve_grantee(&self.0, &caller, &message.grantee).await;
-        let parsed = supported.and(grantee).and_then(|grantee| parse_end(&v1::EndGrantRequest { grantee, ..message.clone() }));
+        let parsed = grantee.and_then(|grantee| parse_end(&v1::EndGrantRequest { grantee, ..message.clone() }));
         Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
     }
 
     async fn confirm_user(&self, call: Call<v1::ConfirmUserRequest>) -> Reply<v1::AdministrationResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::UserConfirm);
         let parsed = if message.name.contains('/') {
-            // An older leader could not decode the command.
-            let is_supported = self.0.view().state.check_feature(ADMISSIONS_LEVEL, "admission of workloads");
-            is_supported.and_then(|()| Workload::parse(&message.name)).map(AdministrationCommand::Admit)
+            Workload::parse(&message.name).map(AdministrationCommand::Admit)
         } else {
             IdentityName::parse(&message.name).map(AdministrationCommand::Confirm).map_err(Rejection::from)
         };

@@ -2,10 +2,8 @@
 
 import functools
 import json
-import os
-from unittest import mock
 
-from harness import Case, Cluster, until
+from harness import Case, Cluster
 from http_support import request
 from pipeline_support import PipelineCase
 from testkit.upstream import Upstream
@@ -172,32 +170,6 @@ class Team(ProxyCase):
             self.assertIn(f"resumes the paused proxy, so that calls send the key to {self.vendor.url}", self.sh(f"{line} 2>&1"))
         self.assertNotIn("resumes", self.sh(f"{update} 2>&1"))
         self.assert_called(self.sh(f"holdfast run --proxy $APP-own -- {CALL}"))
-
-
-class OlderMembers(Case):
-    def start_cluster(self):
-        with mock.patch.dict(os.environ, HOLDFAST_FEATURE_LEVEL="18"):
-            cluster = Cluster(1)
-        self.addCleanup(cluster.stop)
-        return cluster
-
-    def test_no_rule_names_use_until_every_member_knows_it(self):
-        self.assertIn("developer and use-proxies got no rules for proxies", self.sh("holdfast policy init 2>&1"))
-        rule = "'development:proxy/*:use'"
-        for line in (
-            f"put new --allow {rule}",
-            f"put new --allow 'development:*:read' --deny {rule}",
-            f"put new --allow {rule} --propose --reason test",
-            f"update developer --add-allow {rule}",
-            f"update developer --add-allow {rule} --dry-run",
-            f"update developer --add-allow {rule} --propose --reason test",
-        ):
-            self.assertIn("which the capability use needs", self.attempt(f"holdfast policy {line}").stderr, line)
-        self.assertNotIn("proxy/", self.sh("holdfast policy get developer"))
-        self.cluster.kill(1)
-        self.cluster.start()
-        until("the level is raised", lambda: self.attempt(f"holdfast policy update developer --add-allow {rule}").returncode == 0)
-        self.assertEqual(self.json("holdfast policy init")["created"], ["use-proxies"])
 
 
 class Pipelines(ProxyCase, PipelineCase):

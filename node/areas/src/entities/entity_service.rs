@@ -111,8 +111,7 @@ impl EntitiesService {
         self.submit_and_respond(&caller, &message, parse.await).await
     }
 
-    /// Lists likely duplicate logins. No feature level check is needed here, because `submit` waits for the operation's level and
-    /// enforces it.
+    /// Lists likely duplicate logins.
     async fn list_duplicates(&self, call: Call<v1::ListDuplicatesRequest>) -> Reply<v1::ListDuplicatesResponse> {
         let (caller, message) = self.0.receive(call, Operation::PersonDuplicates);
         let committed = self.0.submit(&caller, &message, Ok(people_command(PeopleCommand::ListDuplicates))).await?;

@@ -18,9 +18,6 @@ pub(super) async fn submit(
     name: &str,
     action: Result<Action, Rejection>,
 ) -> Reply<Committed> {
-    // Check the feature level explicitly. The operations predate `EntitiesCommand::Named`, which a leader on an older release
-    // cannot decode.
-    let action = services.view().state.check_groups_level("the native API for entities and groups").and(action);
     let ids = [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes()));
     let command = action.map(|action| EntitiesCommand::Named(Box::new(NamedCommand { name: name.to_owned(), action, ids })));
     services.submit(caller, message, command.map(area)).await
@@ -53,7 +50,7 @@ pub(super) async fn list<T>(
     let mut visible = state.areas().entities.by_name(is_group, page.prefix, &after).map(|entry| &**entry).filter(may_see);
     let limit = if page.limit == 0 { ENTITY_PAGE_MAX } else { ENTITY_PAGE_MAX.min(page.limit as usize) };
     let entries: Vec<&Entry> = visible.by_ref().take(limit).collect();
-    let next = visible.next().and(entries.last()).map(|last| cursor::encode(state, last.name().to_owned()));
+    let next = visible.next().and(entries.last()).map(|last| cursor::encode(last.name().to_owned()));
     Ok((convert(state, &entries), next.unwrap_or_default()))
 }
 

@@ -10,7 +10,6 @@ use node_core::status::Refused;
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::exposures::{BATCH_SIZE, ExposureCause, ExposuresSystemCommand, HOLDERS_MAX};
 use node_domain::ids::{PrincipalName, Revision, Stamp};
-use node_domain::operation::MAINTENANCE_LEVEL;
 use node_services::api::audit::index_error;
 use node_services::api::audit::offload_read;
 use node_services::api::known_values;
@@ -38,7 +37,7 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
     let mut is_corrected = false;
     loop {
         sleep(std::mem::replace(&mut pause, PERIOD)).await;
-        if !replica.is_leader() || services.view().state.members().level() < MAINTENANCE_LEVEL {
+        if !replica.is_leader() {
             continue;
         }
         let mut outcome = search_leavers(&services).await;

@@ -7,7 +7,7 @@ use node_domain::areas::offboarding::{
     Action, ActionKind, Item, ItemId, LISTED_ITEMS_MAX, Leaver, OffboardingCommand, OwnerState,
 };
 use node_domain::ids::PrincipalName;
-use node_domain::operation::{DEPARTURES_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::state::FoundPerson;
 use node_domain::{Command, Rejection, State};
@@ -100,10 +100,6 @@ impl OffboardingService {
         };
         let name = literal.filter(|_| !has_item(&main)).filter(has_item).unwrap_or(main);
         let is_sign_off = message.action() == Some(v1::OffboardingAction::SignOff);
-        if is_sign_off || item.kind.actions().contains(&ActionKind::SignOff) {
-            // An older leader could not decode the command.
-            self.0.view().state.check_feature(DEPARTURES_LEVEL, "signing off an item")?;
-        }
         if !is_sign_off && !message.reason.is_empty() {
             return Err(Rejection::invalid("only a sign-off has a reason: omit reason"));
         }

@@ -7,7 +7,7 @@ use node_domain::areas::pipelines::{Pipeline, PipelinesCommand, Provider};
 use node_domain::folder::Folder;
 use node_domain::identity::IssuerKeys;
 use node_domain::ids::{IdentityName, Stamp};
-use node_domain::operation::{Operation, PROXIES_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::{ObjectKind, Rejection, State, limits};
 use node_services::api::convert;
 use node_services::authn::claims::{alternatives, any_of};
@@ -21,7 +21,7 @@ const AUDIENCE_DEFAULT: &str = "holdfast";
 impl PipelinesService {
     pub(super) async fn put(&self, call: Call<v1::PutPipelineRequest>) -> Reply<v1::Pipeline> {
         let (caller, message) = self.0.receive_change(call, Operation::PipelinePut);
-        let command = put_command(&self.0.view().state, &message).map(pipelines);
+        let command = put_command(&message).map(pipelines);
         let committed = self.0.submit(&caller, &message, command).await?;
         let name = parse_name(&message.name)?;
         let state = &committed.view.state;
@@ -48,14 +48,12 @@ pub(super) fn parse_name(name: &str) -> Result<IdentityName, Rejection> {
     Ok(IdentityName::parse(name)?)
 }
 
-fn put_command(state: &State, message: &v1::PutPipelineRequest) -> Result<PipelinesCommand, Rejection> {
+fn put_command(message: &v1::PutPipelineRequest) -> Result<PipelinesCommand, Rejection> {
     let pipeline = Box::new(parse(message)?);
     bindings::check_new(&pipeline)?;
     if message.proxies.is_empty() {
         return Ok(PipelinesCommand::Put { pipeline });
     }
-    // An older leader could not decode the command.
-    state.check_feature(PROXIES_LEVEL, "a pipeline with proxies")?;
     let proxies = message.proxies.iter().map(|name| parse_name(name)).collect::<Result<BTreeSet<_>, _>>()?;
     Ok(PipelinesCommand::PutWithProxies { pipeline, proxies: proxies.into_iter().collect() })
 }

@@ -8,7 +8,6 @@ use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::posture::limits::NOTICE_SECRETS_MAX;
 use node_domain::areas::posture::{ExpirySettings, PostureSystemCommand, Stage};
 use node_domain::ids::SecretId;
-use node_domain::operation::Operation;
 use node_domain::state::Environment;
 use node_services::periodic::{STEPS_MAX, submit};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +32,7 @@ pub(super) async fn run(shared: Arc<PostureContext>) {
         }
         scanned_with = settings.clone();
         next_scan = Instant::now() + Duration::from_millis(view.state.secret_count()).min(PAUSE_MAX);
-        let is_leader = shared.context.replica.is_leader() && view.state.check_level(Operation::ExpiryNotice).is_ok();
+        let is_leader = shared.context.replica.is_leader();
         let now = shared.now(&view.state);
         let viewer = Viewer::cluster(&shared, view, now);
         let scanned = raft::offload(move || {

@@ -6,7 +6,6 @@ use super::notices::Notices;
 use super::service::PostureContext;
 use super::viewer::Viewer;
 use super::{indicators, metrics};
-use node_domain::operation::MAINTENANCE_LEVEL;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -33,16 +32,12 @@ pub(super) async fn run(shared: Arc<PostureContext>) {
         let Ok(survey) = findings::survey(&shared, viewer.clone(), scope.clone()).await else { continue };
         shared.dates.sweep();
         let gap = viewer.state().exposure_gap();
-        let is_searching = gap.is_some() && viewer.state().members().level() >= MAINTENANCE_LEVEL;
-        gap_since = is_searching.then(|| gap_since.unwrap_or_else(Instant::now));
+        gap_since = gap.is_some().then(|| gap_since.unwrap_or_else(Instant::now));
         let lasted = gap_since.as_ref().map_or(Duration::ZERO, Instant::elapsed);
         *shared.indicators.lock() = indicators::from_findings(&survey.findings, gap.map(|why| (why, lasted)));
         metrics::set_findings(&survey.findings);
         let due = notices.due(viewer.state(), &survey.findings);
-        // Nodes of older releases cannot read every kind of alert.
-        if shared.context.replica.is_leader()
-            && viewer.state().check_level(node_domain::operation::Operation::ExpiryRotate).is_ok()
-        {
+        if shared.context.replica.is_leader() {
             for alert in due {
                 if !alert.raise(&shared.services().engine, "posture").await {
                     break;

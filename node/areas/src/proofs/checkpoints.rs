@@ -13,7 +13,6 @@ use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::proofs::{ProofsSystemCommand, SignedCheckpoint};
 use node_domain::command::{Command, SystemCommand};
 use node_domain::ids::{Revision, Stamp};
-use node_domain::operation::Operation;
 use parking_lot::Mutex;
 use proto_proof::{Checkpoint, KeyFile, NodePublicKey, Origin, Quorum, Signature, TreeHead};
 use std::collections::BTreeMap;
@@ -163,7 +162,7 @@ impl Checkpoints {
             let now = self.now(&view.state);
             metrics::update_gauges(state, &self.context.witnesses, now);
             let is_due = every_ms > 0 && state.areas().proofs.latest().is_none_or(|latest| latest.at.plus_ms(every_ms) <= now);
-            if !is_due || !self.context.replica.is_leader() || state.check_level(Operation::CheckpointRequested).is_err() {
+            if !is_due || !self.context.replica.is_leader() {
                 self.record_result("schedule", Ok(()));
                 continue;
             }

@@ -5,7 +5,6 @@ use super::prover::Prover;
 use super::witness_client::{WitnessReply, add_checkpoint};
 use node_domain::State;
 use node_domain::areas::proofs::{Cosignature, ProofsSystemCommand, SignedCheckpoint, WitnessRefusal};
-use node_domain::operation::Operation;
 use proto_proof::{Witness, merkle};
 use proto_time::Backoff;
 use std::sync::Arc;
@@ -47,9 +46,7 @@ async fn follow(checkpoints: &Checkpoints, witness: &Witness) {
         sleep(POLL).await;
         let view = context.services.view();
         let state = &view.state;
-        let may_send = context.replica.is_leader()
-            && context.services.check_live().is_ok()
-            && state.check_level(Operation::CheckpointWitnessed).is_ok();
+        let may_send = context.replica.is_leader() && context.services.check_live().is_ok();
         let is_due =
             |latest: &&SignedCheckpoint| may_send && latest.epoch == state.epoch() && !has_cosigned(state, witness, latest);
         let Some(latest) = state.areas().proofs.latest().filter(is_due) else {

@@ -9,7 +9,6 @@ use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::protection::{Finding, ProtectionSystemCommand, RuleKind};
 use node_domain::detection::Detector;
 use node_domain::ids::Stamp;
-use node_domain::operation::Operation;
 use node_services::periodic::submit;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -43,9 +42,8 @@ pub(super) async fn follow_journal(FeatureContext { services, replica, clock, ..
     let mut follower = None::<JournalFollower>;
     loop {
         let view = engine.view();
-        let is_possible = replica.is_leader() && view.state.members().level() >= Operation::DetectionReport.level();
         let mut is_behind = false;
-        if is_possible && Detector::is_needed(&view.state.areas().protection) {
+        if replica.is_leader() && Detector::is_needed(&view.state.areas().protection) {
             let now = clock.log_time(&view.state);
             let previous = follower.take().and_then(|current| current.reconfigure(&view));
             follower =

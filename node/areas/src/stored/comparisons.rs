@@ -5,7 +5,6 @@ use node_core::journal_index;
 use node_core::stored::promotion_reads::{self, PromotionRead};
 use node_domain::areas::exposures::{BATCH_SIZE, ExposuresSystemCommand, VersionId};
 use node_domain::ids::{PrincipalName, SecretId, Stamp};
-use node_domain::operation::COMPARISONS_LEVEL;
 use node_services::api::audit::offload_read;
 use node_services::api::known_values;
 use node_services::request::{Reply, ServiceContext};
@@ -17,10 +16,10 @@ pub(crate) async fn withdraw_exposures(services: &ServiceContext) -> Reply<bool>
     let exposures = &view.state.areas().exposures;
     // Only a complete audit log shows that a leaver never read a value. A restore has discarded records.
     if exposures.count() == 0 || !view.state.recovery().timelines().is_empty() {
-        return Ok(view.state.members().level() >= COMPARISONS_LEVEL);
+        return Ok(true);
     }
     let is_complete = !exposures.has_backlog() && journal_index::check_fetched(services).is_ok();
-    if view.state.members().level() < COMPARISONS_LEVEL || !is_complete {
+    if !is_complete {
         return Ok(false);
     }
     let index = services.index.clone();

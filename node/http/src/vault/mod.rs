@@ -53,7 +53,7 @@ use node_core::clock::Clock;
 use node_core::status::Code;
 use node_domain::Command;
 use node_domain::ids::{EnvironmentName, PolicyName, Times};
-use node_domain::operation::{CUBBYHOLE_LEVEL, ENTITIES_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::{Capability, Verdict};
 use node_domain::redaction::PLACEHOLDER;
 use node_services::api::convert;
@@ -314,19 +314,6 @@ impl Vault {
         })
     }
 
-    /// Like `check_level`, for the feature level that introduced entities.
-    fn check_entities_level(&self, what: &str) -> Result<(), Refusal> {
-        self.check_level(ENTITIES_LEVEL, what)
-    }
-
-    /// Refuses a request until the cluster has this feature level, so that every node can read its record.
-    fn check_level(&self, needed: u32, what: &str) -> Result<(), Refusal> {
-        if self.services.view().state.members().level() >= needed {
-            return Ok(());
-        }
-        Err(Refusal::invalid(format!("{what} once every node of the cluster runs this release")).recorded())
-    }
-
     /// Lowercases a policy name, as Vault does, unless a non-empty policy has exactly this name. Holdfast's names are
     /// case-sensitive, so another API may have created one with capitals.
     fn resolve_policy_name(&self, policy: &str) -> String {
@@ -340,9 +327,6 @@ impl Vault {
     async fn ensure_policy(&self, call: &Call, name: &str) -> Result<(), Refusal> {
         let Ok(name) = PolicyName::parse(name) else { return Ok(()) };
         if self.services.view().state.policy(&name).is_some() {
-            return Ok(());
-        }
-        if self.services.view().state.members().level() < CUBBYHOLE_LEVEL {
             return Ok(());
         }
         let request = self.direct_call(call, &call.token, v1::GetPolicyRequest { name: name.to_string() });

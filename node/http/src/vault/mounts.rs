@@ -9,7 +9,6 @@ use super::reply::Refusal;
 use super::settings_store::{Entry, VAULT_ENV, number};
 use node_domain::State;
 use node_domain::folder::Folder;
-use node_domain::operation::ACL_LEVEL;
 use node_domain::policy::vault_settings::{ENGINES, FOLDER, UNMOUNTED, mount_id};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
@@ -342,9 +341,6 @@ impl Vault {
     ) -> Result<(), Refusal> {
         if !mount.is_tunable() {
             return Err(Refusal::invalid(format!("{} is an environment and has no settings of this kind", mount.path)));
-        }
-        if !mount.is_user_created() {
-            self.check_level(ACL_LEVEL, "a built-in mount can have settings")?;
         }
         let (kind, name) = entry_of(call, mount);
         for _ in 0..ATTEMPTS_MAX {

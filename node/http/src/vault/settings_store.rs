@@ -14,7 +14,6 @@ use axum::http::StatusCode;
 use node_core::status::http_status;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
-use node_domain::operation::ACL_LEVEL;
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
 use node_domain::policy::vault_settings::{is_login_setting, writers};
 use node_domain::state::Environment;
@@ -227,7 +226,6 @@ impl Vault {
         let view = self.services.view();
         let token = call.token_and_ip().0.and_then(|hash| view.state.token(&hash));
         let needs_marker = EnvironmentName::parse(VAULT_ENV).is_ok_and(|environment| is_login_setting(&environment, path))
-            && view.state.members().level() >= ACL_LEVEL
             && !token.is_some_and(|token| view.state.has_acl(token));
         if needs_marker && requester.vault.is_none() {
             requester.vault = Some(Arc::new(AclRequest::new(AclCapability::Deny, "", Scope::Other)));

@@ -2,12 +2,9 @@
 
 use crate::api::{convert, deny_rules, people, policy_rules};
 use crate::request::{Caller, ServiceContext};
-use node_domain::areas::administration::{
-    ADMISSIONS_LEVEL, AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload,
-};
+use node_domain::areas::administration::{AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload};
 use node_domain::command::Expectation;
 use node_domain::ids::{IdentityName, PolicyName};
-use node_domain::operation::APPROVALS_LEVEL;
 use node_domain::{ObjectKind, Rejection, State};
 use proto::v1::{self, admin_request::Kind};
 
@@ -53,21 +50,14 @@ fn grantee_of_person(state: &State, name: &str) -> Result<String, Rejection> {
     entity.or(user).ok_or_else(|| Rejection::missing(ObjectKind::Entity, name))
 }
 
-/// Resolves the grantee of a proposal, and refuses the kinds that an older leader could not decode.
+/// Checks the deny rules of a proposed policy, and resolves the grantee of a proposal.
 pub(super) async fn prepare(
     services: &ServiceContext,
     caller: &Caller,
     message: &v1::AdminRequest,
 ) -> Result<v1::AdminRequest, Rejection> {
-    if !matches!(message.kind, None | Some(Kind::Grant(_) | Kind::Delegate(_) | Kind::Confirm(_))) {
-        services.check_feature(APPROVALS_LEVEL, "this kind of change request")?;
-    }
-    if matches!(&message.kind, Some(Kind::Confirm(subject)) if subject.name.contains('/')) {
-        services.check_feature(ADMISSIONS_LEVEL, "admission of workloads")?;
-    }
     if let Some(Kind::PutPolicy(policy)) = &message.kind {
         let rules = policy_rules::parse(&policy.rules)?;
-        policy_rules::check_level(services, caller, &rules).await?;
         deny_rules::check(services, caller, &PolicyName::parse(&policy.name)?, &rules).await?;
     }
     let mut message = message.clone();

@@ -6,7 +6,7 @@ use crate::tasks::alerts::Target;
 use node_core::status::Refused;
 use node_domain::guard::{Alert, AlertKind, GuardCommand, Outbox, Severity, Sink, SinkSpec};
 use node_domain::ids::SinkName;
-use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{Command, ObjectKind, Rejection, State, limits};
 use proto::v1;
 use std::sync::Arc;
@@ -67,11 +67,6 @@ impl AlertsService {
             let sealed = target.seal(&self.0.barrier, &name).map_err(|error| Rejection::NodeFault(error.to_string()))?.into();
             let spec = SinkSpec { name, kind, place: destination, sealed, least: parse_severity(&message.least)? };
             let kinds = message.kinds.iter().map(|word| AlertKind::parse(word)).collect::<Result<Vec<_>, _>>()?;
-            // Checked here too, because a leader of an older release could not decode the command.
-            self.0.view().state.check_sink_level(kind, &kinds)?;
-            if target.uses_oauth() {
-                self.0.check_feature(MAINTENANCE_LEVEL, "a mail sink with OAuth")?;
-            }
             let command =
                 if kinds.is_empty() { GuardCommand::PutSink(spec) } else { GuardCommand::PutRoutedSink { sink: spec, kinds } };
             Ok::<_, Rejection>(guard_command(command))

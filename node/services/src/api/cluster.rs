@@ -337,7 +337,6 @@ impl ClusterService {
     /// Adds a learner, then requests its automatic promotion. A retry completes a call that was interrupted between these two
     /// steps.
     async fn add_future_voter(&self, node: u64, member: Member) -> Reply<v1::MembershipResponse> {
-        self.services.view().state.check_level(Operation::MemberAutoPromote)?;
         if is_read_node(node) {
             return Err(Refused::invalid_argument("a read node never votes: omit auto_promote"));
         }

@@ -6,7 +6,7 @@ use node_core::engine::View;
 use node_domain::guard::{EnvironmentChange, GuardCommand};
 use node_domain::ids::EnvironmentName;
 use node_domain::keys::KeysCommand;
-use node_domain::operation::{LIFECYCLE_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::rotation::RotationCommand;
 use node_domain::state::Environment;
 use node_domain::{Command, State};
@@ -34,8 +34,7 @@ impl EnvironmentsService {
     }
 
     fn create_command(&self, name: EnvironmentName, description: String) -> Command {
-        let state = &self.0.view().state;
-        let version = if state.members().level() >= LIFECYCLE_LEVEL { state.first_key_version(&name) } else { 1 };
+        let version = self.0.view().state.first_key_version(&name);
         let (id, wrapped_key) = self.0.barrier.new_environment_at(version);
         if version == 1 {
             return Command::CreateEnvironment { name, id, description, wrapped_key };

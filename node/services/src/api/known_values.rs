@@ -9,7 +9,6 @@ use node_core::journal_index::{self, count_since};
 use node_domain::State;
 use node_domain::areas::exposures::{Access, ExposureCause, ValueId, VersionId};
 use node_domain::ids::{PrincipalName, Stamp};
-use node_domain::operation::MAINTENANCE_LEVEL;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,7 +106,7 @@ pub async fn principal_names(
 /// When the journal cannot be read.
 pub async fn coverage_for(services: &ServiceContext, logins: &Logins, from_ms: u64) -> Reply<v1::Coverage> {
     let view = services.view();
-    let is_summarized = view.state.members().level() >= MAINTENANCE_LEVEL && !view.state.areas().exposures.has_backlog();
+    let is_summarized = !view.state.areas().exposures.has_backlog();
     let mut covered =
         coverage::for_period(services, from_ms, 0, if is_summarized { SearchDepth::Archive } else { SearchDepth::Disk }).await?;
     people::duplicate_gaps(&view.state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));

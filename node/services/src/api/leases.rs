@@ -120,8 +120,7 @@ impl LeasesService {
         let mut matching = owned.filter(|lease| visible(lease)).map(|lease| to_proto::lease(lease)).peekable();
         let leases: Vec<v1::Lease> = matching.by_ref().take(page_size(message.limit)).collect();
         let is_last = matching.peek().is_none();
-        let next_cursor =
-            leases.last().filter(|_| !is_last).map(|last| cursor::encode(state, last.name.clone())).unwrap_or_default();
+        let next_cursor = leases.last().filter(|_| !is_last).map(|last| cursor::encode(last.name.clone())).unwrap_or_default();
         let display_names = people::display_names(state, leases.iter().map(|lease| &lease.principal));
         Ok(v1::ListLeasesResponse { leases, next_cursor, index: done.index, display_names })
     }

@@ -6,7 +6,7 @@ use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use crate::vault_policy;
 use node_core::status::Refused;
 use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
-use node_domain::operation::{Operation, RECOVERY_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::policy::{AccessRequest, Capability, Explanation, Policy, TestedCaller};
 use node_domain::replay::Replay;
 use node_domain::token::Token;
@@ -25,7 +25,7 @@ impl PoliciesService {
     async fn put(&self, call: Call<v1::PutPolicyRequest>) -> Reply<v1::Policy> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyPut);
         let policy = message.policy.clone().unwrap_or_default();
-        let command = with_expectation(&self.0, self.put_command(&caller, &policy).await, message.expect.as_ref());
+        let command = with_expectation(self.put_command(&caller, &policy).await, message.expect.as_ref());
         let done = self.0.submit(&caller, &message, command).await?;
         // The rules of a Vault policy are only a summary.
         for rule in policy.rules.iter().filter(|_| policy.vault_text.is_empty()) {
@@ -38,7 +38,6 @@ impl PoliciesService {
     async fn put_command(&self, caller: &Caller, policy: &v1::Policy) -> Result<Command, Rejection> {
         let rules = policy_rules::parse(&policy.rules)?;
         let name = PolicyName::parse(&policy.name)?;
-        policy_rules::check_level(&self.0, caller, &rules).await?;
         if policy.vault_text.is_empty() {
             deny_rules::check(&self.0, caller, &name, &rules).await?;
             return Ok(Command::PutPolicy { name, rules });
@@ -72,7 +71,7 @@ impl PoliciesService {
 
     async fn test(&self, call: Call<v1::TestPolicyRequest>) -> Reply<v1::TestPolicyResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
-        let parsed = self.build_query(&message);
+        let parsed = parse_query(&message);
         let parsed = parsed.map(|mut query| {
             // A caller who tests their own access defaults to their own address.
             if query.whom == TestedCaller::Oneself && message.address.is_empty() {
@@ -118,7 +117,7 @@ impl PoliciesService {
         let (caller, message) = self.0.receive(call, Operation::PolicyTest);
         let v1::TestManyRequest { environment, capability, paths } = message;
         let summary = v1::TestPolicyRequest { environment, capability, path: covering_pattern(&paths), ..Default::default() };
-        let parsed = self.build_query(&summary);
+        let parsed = parse_query(&summary);
         let command = parsed.clone().map(|query| Command::TestPolicy(Box::new(query)));
         let view = self.0.submit(&caller, &summary, command).await?.view;
         let AccessRequest { capability, environment, .. } = parsed?;
@@ -136,17 +135,6 @@ impl PoliciesService {
         };
         let allowed = tokio::task::spawn_blocking(evaluate_all).await.map_err(|error| Refused::fault("test a policy", &error))?;
         Ok(v1::TestManyResponse { allowed })
-    }
-
-    fn build_query(&self, message: &v1::TestPolicyRequest) -> Result<AccessRequest, Rejection> {
-        let query = parse_query(message)?;
-        // An older leader could not decode the command.
-        match query.capability {
-            Capability::Scan => self.0.view().state.check_level(Operation::ScanExport)?,
-            Capability::Use => self.0.view().state.check_level(Operation::SecretUse)?,
-            _ => {}
-        }
-        Ok(query)
     }
 
     async fn simulate(&self, call: Call<v1::SimulatePolicyRequest>) -> Reply<v1::SimulatePolicyResponse> {
@@ -187,13 +175,8 @@ fn evaluate_logins(
 }
 
 /// The write, made conditional if the request expects a version.
-fn with_expectation(
-    context: &ServiceContext,
-    command: Result<Command, Rejection>,
-    expect: Option<&v1::Expectation>,
-) -> Result<Command, Rejection> {
+fn with_expectation(command: Result<Command, Rejection>, expect: Option<&v1::Expectation>) -> Result<Command, Rejection> {
     let Some(expect) = convert::expectation(expect)? else { return command };
-    context.check_feature(RECOVERY_LEVEL, "a conditional write of a policy or role")?;
     Ok(Command::Conditional { expect, command: Box::new(command?) })
 }
 
@@ -257,7 +240,7 @@ impl RolesService {
             let policies = convert::policies(&message.policies)?;
             Ok::<_, Rejection>(Command::PutRole { name, description: message.description.clone(), policies })
         };
-        let command = with_expectation(&self.0, parse(), message.expect.as_ref());
+        let command = with_expectation(parse(), message.expect.as_ref());
         let done = self.0.submit(&caller, &message, command).await?;
         role_response(&done.view.state, &message.name)
     }

@@ -1,12 +1,9 @@
 //! Converts policy rules, roles and verdicts between protobuf messages and domain types. Rules for values are in `value_rules`.
 
 use crate::api::{convert, people};
-use crate::request::{Caller, ServiceContext};
 use node_domain::ids::EnvironmentName;
-use node_domain::operation::PROXIES_LEVEL;
 use node_domain::policy::{
-    Capabilities, Capability, Conditions, Explanation, Hours, MatchedRule, PathPattern, Policy, Role, Rule, RuleRef,
-    UnmetCondition,
+    Capabilities, Conditions, Explanation, Hours, MatchedRule, PathPattern, Policy, Role, Rule, RuleRef, UnmetCondition,
 };
 use node_domain::token::Token;
 use node_domain::{Rejection, State, limits};
@@ -16,17 +13,6 @@ use proto::v1;
 pub fn parse(rules: &[v1::Rule]) -> Result<Vec<Rule>, Rejection> {
     convert::check_count("rules", rules.len(), limits::POLICY_RULES_MAX)?;
     rules.iter().map(parse_rule).collect()
-}
-
-/// Refuses to store the capability `use` while a member runs an older release, which would drop it from edits and exports. The
-/// leader may be that member, so the node that takes the request checks it.
-pub(super) async fn check_level(services: &ServiceContext, caller: &Caller, rules: &[Rule]) -> Result<(), Rejection> {
-    let check = |state: &State| state.check_feature(PROXIES_LEVEL, "the capability use");
-    if !rules.iter().any(|rule| rule.capabilities.has(Capability::Use)) || check(&services.view().state).is_ok() {
-        return Ok(());
-    }
-    // This node may not have applied the record that created the cluster, or raised its level.
-    check(&services.catch_up(caller).await.state)
 }
 
 fn parse_rule(rule: &v1::Rule) -> Result<Rule, Rejection> {

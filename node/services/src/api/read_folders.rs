@@ -1,7 +1,6 @@
 //! `Secrets.ReadFolders`: a `List` of each folder, then a `GetMany` of each, in one call.
 //!
-//! It submits the commands of those two methods under the caller's request id. So it has their permissions, rate limits and records,
-//! and needs no feature level.
+//! It submits the commands of those two methods under the caller's request id. So it has their permissions, rate limits and records.
 
 mod plan;
 
@@ -61,7 +60,7 @@ impl SecretsService {
             if let Some(position) = unread.filter(|_| !message.list_rest) {
                 page.entries.truncate(position);
                 page.next_cursor = match page.entries.last() {
-                    Some(last) => cursor::encode(&self.0.view().state, last.path.clone()),
+                    Some(last) => cursor::encode(last.path.clone()),
                     None if query.cursor.is_empty() => cursor::START.to_owned(),
                     None => query.cursor.clone(),
                 };

@@ -10,7 +10,7 @@ use node_core::status::{Code, Refused};
 use node_domain::areas::posture::ExpirySettings;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, SecretPath};
-use node_domain::operation::{FOLDERS_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::secret::{Secret, VersionState};
 use node_domain::state::Environment;
@@ -131,7 +131,7 @@ impl SecretsService {
         // thread. A simulation has no other threads.
         let is_small = env.secrets.len() <= INLINE_SCAN_MAX || storage::workers::are_simulated();
         let listing::Page { entries, next_cursor } = if is_small { scan() } else { tokio::task::block_in_place(scan) };
-        Ok(v1::ListResponse { entries, next_cursor: cursor::encode(&done.view.state, next_cursor), index: done.index })
+        Ok(v1::ListResponse { entries, next_cursor: cursor::encode(next_cursor), index: done.index })
     }
 }
 
@@ -370,10 +370,6 @@ impl SecretsService {
     async fn watch_paths(&self, call: Call<v1::WatchPathsRequest>) -> Reply<watch::Events> {
         let (caller, message) = self.0.receive(call, Operation::SecretWatch);
         self.0.await_system_key(&caller).await?;
-        // An older leader cannot decode the command. `Unimplemented` makes clients fall back as they do with an older node.
-        if self.0.view().state.members().level() < FOLDERS_LEVEL {
-            return Err(Refused::unimplemented("named secrets can be watched once every node runs this release"));
-        }
         let opened = watch::Scope::parse(&message).and_then(|scope| {
             let open = self.0.streams.open_watch(&self.0.view(), &caller, scope.bytes())?;
             Ok((scope, open))

@@ -9,7 +9,7 @@ use node_core::status::Refused;
 use node_domain::command::TokenSpec;
 use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
 use node_domain::ids::{Accessor, PrincipalName, Stamp};
-use node_domain::operation::{Operation, SCOPED_TOKENS_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use proto::v1;
 use std::sync::Arc;
@@ -123,8 +123,6 @@ pub async fn create_token(
         Ok::<_, Rejection>(match (attributes.or(shared), &message.scope) {
             (Some(_), Some(_)) => return Err(Rejection::invalid("a read-only, names-only or use-only token takes no policy")),
             (None, Some(scope)) => {
-                // An older leader could not decode the command.
-                services.check_feature(SCOPED_TOKENS_LEVEL, "a read-only, names-only or use-only token")?;
                 let scope = convert::token_scope(scope)?.encode();
                 Command::Identity(Box::new(IdentityCommand::CreateScopedToken { spec: Box::new(spec), scope }))
             }

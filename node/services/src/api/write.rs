@@ -11,7 +11,7 @@ use node_domain::command::{Expectation, TransactChange, TransactItem};
 use node_domain::decide::{Clearance, Purpose};
 use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
 use node_domain::limits;
-use node_domain::operation::{Operation, RECOVERY_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::sealed::{RuleCheck, Sealed, StoredValueCheck};
 use node_domain::secret::{Secret, SecretType, Version, VersionState};
@@ -146,7 +146,6 @@ impl ServiceContext {
         if let [only] = &message.transactions[..] {
             return self.parse_transact(caller, only).await;
         }
-        self.check_feature(RECOVERY_LEVEL, "a transaction across environments")?;
         let count = message.transactions.iter().map(|part| part.items.len().max(1)).sum();
         convert::check_count("transaction items", count, limits::TRANSACTION_ITEMS_MAX)?;
         let mut parts = Vec::new();

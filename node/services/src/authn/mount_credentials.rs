@@ -7,7 +7,6 @@ use node_core::alert::NodeAlert;
 use node_core::engine::Engine;
 use node_domain::guard::{Alert, AlertKind, Severity};
 use node_domain::ids::EnvironmentName;
-use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::{PROVIDER_SECRETS, VAULT_ENV};
 use node_domain::vault_paths::to_vault;
 use node_domain::{State, limits};
@@ -34,10 +33,6 @@ pub fn open_alert<'a>(state: &'a State, path: &str) -> Option<&'a Alert> {
 /// Raises an alert for a rejected credential, unless one is open or recent. `state` is the state from which the credential was
 /// read.
 pub(crate) async fn report_rejection(engine: &Engine, state: &State, path: &str, why: &str) {
-    // Nodes of the first release cannot read this kind of alert.
-    if state.check_level(Operation::ExpiryRotate).is_err() {
-        return;
-    }
     let is_reported = newest_alert(state, path)
         .is_some_and(|alert| alert.acknowledged.is_none() || state.stamp() < alert.first.plus_ms(limits::ALERT_REPEAT_MS));
     let Some(subject) = subject(state, path).filter(|_| !is_reported) else { return };

@@ -255,11 +255,6 @@ impl ServiceContext {
         permit.map(drop)
     }
 
-    /// Refuses a command that an older leader could not decode, although it knows the operation.
-    pub(crate) fn check_feature(&self, level: u32, what: &str) -> Result<(), Rejection> {
-        self.view().state.check_feature(level, what)
-    }
-
     /// Submits a command, or the rejection of a request that could not be parsed, and waits for the committed outcome.
     ///
     /// # Errors
@@ -291,16 +286,14 @@ impl ServiceContext {
         if caller.operation.level() > 0 {
             let started = tokio::time::timeout(JOIN_WAIT, self.forwarder.published().wait_started()).await;
             started.map_err(|_| Refused::unavailable(NOT_JOINED))?;
+            // This refusal is not recorded: a member of the previous release could not decode the operation, and may be the leader.
+            if let Err(rejection) = self.view().state.check_level(caller.operation) {
+                return Ok(Err(rejection));
+            }
         }
-        // Reject operations above the feature level here: older members could not read their records, and the leader may be such
-        // a member.
-        let view = self.view();
-        let command = command.and_then(|command| view.state.check_level(caller.operation).map(|()| command));
-        let operation = caller.operation.for_level(view.state.members().level());
-        // Holding the view while this call waits would keep superseded state in memory.
-        drop(view);
+        let operation = caller.operation;
         let malformed = |rejection| {
-            let subject = request.quotable_subject(caller.operation);
+            let subject = request.quotable_subject(operation);
             malformed_command(operation, request.environment(), &subject, rejection)
         };
         let command = match (&caller.error, command) {
@@ -320,18 +313,14 @@ impl ServiceContext {
             Some(throttled) if throttled.is_recorded => malformed(throttled.rejection.clone()),
             Some(throttled) => return Ok(Err(throttled.rejection.clone())),
         };
-        self.submit_instrumented(caller, operation, command).await
+        self.submit_instrumented(caller, command).await
     }
 
     /// Submits the command that `try_submit` has chosen, and records its metrics and trace.
-    async fn submit_instrumented(
-        &self,
-        caller: &Caller,
-        operation: Operation,
-        command: Command,
-    ) -> Result<Result<Committed, Rejection>, Refused> {
+    async fn submit_instrumented(&self, caller: &Caller, command: Command) -> Result<Result<Committed, Rejection>, Refused> {
+        let operation = caller.operation;
         let started_at = Instant::now();
-        let command = caller.with_attempt(&self.view().state, command);
+        let command = caller.with_attempt(command);
         let submitted = match self.submit_for(caller, command).await {
             Ok(submitted) => submitted,
             Err(rejection) => return Ok(Err(rejection)),

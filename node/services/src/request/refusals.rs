@@ -281,11 +281,9 @@ impl ServiceContext {
     }
 
     fn count_unrecorded(&self, caller: &Caller) {
-        // A catch-up belongs to another call, which is already counted.
-        if caller.operation != Operation::CatchUp {
-            // Members on earlier releases must be able to read the summary record.
-            let operation = caller.operation.for_level(self.view().state.members().level());
-            self.refusals.count(caller.network(), operation);
+        // A catch-up belongs to another call, which is already counted. Every member must be able to decode the summary record.
+        if caller.operation != Operation::CatchUp && self.view().state.check_level(caller.operation).is_ok() {
+            self.refusals.count(caller.network(), caller.operation);
         }
     }
 }

@@ -4,7 +4,6 @@
 use super::{Caller, Committed, RequestScope, ServiceContext};
 use node_core::status::Refused;
 use node_domain::command::Attempt;
-use node_domain::operation::FINAL_ANSWERS_LEVEL;
 use node_domain::{Command, Rejection, RejectionKind, State};
 use storage::injected_bugs;
 
@@ -20,10 +19,10 @@ impl Caller {
         Caller { attempt: Attempt { retries_conflict, ..self.attempt }, ..self.clone() }
     }
 
-    /// Wraps the command with this attempt's retry information, if all members can decode that.
-    pub(super) fn with_attempt(&self, state: &State, command: Command) -> Command {
+    /// Wraps the command with this attempt's retry information.
+    pub(super) fn with_attempt(&self, command: Command) -> Command {
         let attempt = if injected_bugs::is_active("refusal-forgotten") { Attempt::UNTRACKED } else { self.attempt };
-        if attempt == Attempt::default() || self.meta.credential.is_none() || state.members().level() < FINAL_ANSWERS_LEVEL {
+        if attempt == Attempt::default() || self.meta.credential.is_none() {
             return command;
         }
         Command::Attempt { attempt, command: Box::new(command) }

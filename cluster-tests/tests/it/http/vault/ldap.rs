@@ -168,22 +168,6 @@ async fn a_denied_ldap_change_is_not_activated_by_a_later_change_by_root() {
     assert!(grpc.issuers().list(v1::ListIssuersRequest {}).await.unwrap().issuers.is_empty());
 }
 
-#[cfg(debug_assertions)]
-#[tokio::test(flavor = "multi_thread")]
-async fn ldap_cannot_be_configured_while_an_older_node_could_expose_the_bind_password() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 1);
-    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("5"));
-    cluster.start_all();
-    cluster.ready().await;
-    let root = Client { cluster: &cluster, token: cluster.root_token().expose().to_owned() };
-    root.expect_ok("POST", "sys/auth/corp", json!({ "type": "ldap" }), &[]).await;
-    for (path, body) in [("config", json!({ "bindpass": "hunter2" })), ("groups/ops", json!({ "policies": "ops" }))] {
-        let refused = root.send("POST", &format!("auth/corp/{path}"), body, &[]).await;
-        assert!(refused.code == 400 && refused.body.contains("once every node of the cluster runs this release"), "{refused:?}");
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ldap_mount_cannot_authenticate_the_users_of_a_mount_with_a_colliding_name() {
     let Some(server) = Slapd::start() else { return };

@@ -42,8 +42,7 @@ impl RoutesService {
             is_wanted && visibility.allows(copy.path.as_str())
         });
         let copies = visible.by_ref().take(limit).map(|copy| views::copy(state, &environment, copy)).collect();
-        let next_cursor =
-            visible.next().map(|copy| cursor::encode(state, format!("{}/{}", copy.store, copy.path))).unwrap_or_default();
+        let next_cursor = visible.next().map(|copy| cursor::encode(format!("{}/{}", copy.store, copy.path))).unwrap_or_default();
         Ok(v1::ListStoreCopiesResponse { copies, next_cursor, index: committed.index })
     }
 

@@ -9,14 +9,11 @@ use node_core::engine::View;
 use node_domain::areas::stores::{Direction, EnvironmentStores, OnDelete, Store, StoreKind, StoresCommand, store_path};
 use node_domain::ids::{EnvironmentName, Stamp};
 use node_domain::limits;
-use node_domain::operation::{CONTROLS_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{ObjectKind, Rejection};
 use node_services::api::convert;
 use node_services::request::{Call, Caller, Reply};
 use proto::v1;
-
-/// A leader of release 0.2.0 could not use a store that has one of these options.
-const LATER_OPTIONS: [&str; 3] = ["expiry-days", "replica-locations", "keep-versions"];
 
 impl StoresService {
     pub(super) async fn put(&self, call: Call<v1::PutStoreRequest>) -> Reply<v1::Store> {
@@ -39,9 +36,6 @@ impl StoresService {
         let put = command(StoresCommand::PutStore { environment: environment.clone(), store: Box::new(store.clone()) });
         let view = self.0.services.view();
         if self.0.services.predict_rejection(caller, &put).is_none() {
-            if let Some(option) = LATER_OPTIONS.into_iter().find(|option| store.options.contains_key(*option)) {
-                view.state.check_feature(CONTROLS_LEVEL, &format!("--{option}"))?;
-            }
             client::connect(&self.0, &view, &environment, &store).await.map_err(Rejection::invalid)?;
         }
         Ok(put)

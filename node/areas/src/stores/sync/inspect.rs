@@ -3,7 +3,7 @@
 //! An unknown remote version is identified by its value: it is foreign if Holdfast did not write that value. The owner mark is
 //! metadata on the remote secret that names the cluster, environment and route.
 
-use super::job::{Job, Outcome, inconsistent, invalid};
+use super::job::{Job, Outcome, drift_without_value, inconsistent, invalid};
 use super::value::canonical;
 use node_adapters::stores::{ErrorKind, RemoteState, Secret, StoreError, StoreKind, Version};
 use node_domain::areas::stores::{CopyStep, CopyUpdate, Drift, DriftKind, StoreCopy};
@@ -36,7 +36,7 @@ pub(super) async fn inspect(job: &Job, may_have_landed: bool) -> Outcome {
     let Some(current) = found.state.current() else {
         let is_disabled = matches!(found.state, RemoteState::Disabled(_)) && !job.may_enable();
         return Ok(match (old.remote.is_some() || is_disabled, &old.drift) {
-            (true, _) => job.drifted(copy, job.drift_without_value(&found.state), None),
+            (true, _) => job.drifted(copy, drift_without_value(&found.state), None),
             // The conflicting remote secret no longer exists.
             (false, Some(_)) => Some(job.update(CopyStep::Confirmed, StoreCopy { drift: None, resolution: None, ..copy })),
             (false, None) => None,

@@ -12,7 +12,6 @@ use node_domain::areas::stores::{CopyStep, CopyUpdate, Drift, DriftKind, Route, 
 use node_domain::decide::{Clearance, Purpose};
 use node_domain::ids::EnvironmentName;
 use node_domain::limits;
-use node_domain::operation::CONTROLS_LEVEL;
 use node_domain::sealed::Sealed;
 use node_domain::secret::{Secret, VersionState};
 use std::sync::Arc;
@@ -20,6 +19,11 @@ use storage_crypto::secret_bytes::SecretBytes;
 
 /// For this long after a change, a store that reports the previous version is lagging, and has not been rolled back.
 const LAG_MS_MAX: u64 = 60_000;
+
+/// The drift of a secret that has no value in the store.
+pub(super) fn drift_without_value(state: &RemoteState) -> DriftKind {
+    if matches!(state, RemoteState::Disabled(_)) { DriftKind::Disabled } else { DriftKind::Deleted }
+}
 
 /// What is to be recorded after a task, if anything.
 pub(super) type Outcome = Result<Option<CopyUpdate>, StoreError>;
@@ -82,12 +86,6 @@ impl Job {
     pub(super) fn drifted(&self, mut copy: StoreCopy, kind: DriftKind, remote: Option<String>) -> Option<CopyUpdate> {
         let displaced = copy.drift.take().map(|drift| drift.displaced).unwrap_or_default();
         self.if_changed(CopyStep::Drifted, StoreCopy { drift: Some(Drift { kind, remote, displaced }), ..copy })
-    }
-
-    /// The drift of a secret that has no value in the store. Nodes of release 0.2.0 cannot read `Disabled`.
-    pub(super) fn drift_without_value(&self, state: &RemoteState) -> DriftKind {
-        let is_disabled = matches!(state, RemoteState::Disabled(_)) && self.view.state.members().level() >= CONTROLS_LEVEL;
-        if is_disabled { DriftKind::Disabled } else { DriftKind::Deleted }
     }
 
     /// Whether a drift resolution chose to replace a disabled remote version. It signals that by leaving `remote` empty and the

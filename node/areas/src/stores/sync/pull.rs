@@ -1,6 +1,6 @@
 //! Pulling one secret from its store or from the backup, and having the store rotate it.
 
-use super::job::{Job, Outcome, inconsistent, invalid};
+use super::job::{Job, Outcome, drift_without_value, inconsistent, invalid};
 use super::link::is_outage;
 use super::value::Plaintext;
 use crate::stored::store_errors;
@@ -27,7 +27,7 @@ pub(super) async fn pull(job: &Job) -> Outcome {
         return Ok(match old.version {
             0 if old.turn == 0 => None,
             0 => Some(job.update(CopyStep::Released, copy)),
-            _ => job.drifted(copy, job.drift_without_value(&state), None),
+            _ => job.drifted(copy, drift_without_value(&state), None),
         });
     };
     let id = Some(&current.id);

@@ -3,7 +3,7 @@
 //! The store is only read here. Values that are not chosen are first saved as versions in Holdfast, and a later push overwrites
 //! the store.
 
-use super::job::{Job, Outcome, invalid};
+use super::job::{Job, Outcome, drift_without_value, invalid};
 use super::value::Plaintext;
 use super::{inspect, pull};
 use node_adapters::stores::{RemoteState, Secret, StoreError};
@@ -21,7 +21,7 @@ pub(super) async fn resolve(job: &Job, keep: Keep) -> Outcome {
         Some(current) => RemoteState::Present(current.version.clone()),
         None => job.link.describe(&old.name).await?.state,
     };
-    let missing = job.drift_without_value(&state);
+    let missing = drift_without_value(&state);
     let was_deleted = old.drift.as_ref().is_some_and(|drift| matches!(drift.kind, DriftKind::Deleted | DriftKind::Disabled));
     // Never re-enable a disabled remote secret automatically. That needs a user's resolution of drift that was reported as
     // deleted or disabled.

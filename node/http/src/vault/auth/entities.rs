@@ -13,7 +13,6 @@ use node_domain::areas::entities::{AliasLogin, EntitiesSystemCommand, EntityId};
 use node_domain::command::SystemCommand;
 use node_domain::identity::{TokenAttributes, certificate_principal};
 use node_domain::ids::{Accessor, IdentityName, PrincipalName};
-use node_domain::operation::ENTITIES_LEVEL;
 use proto::v1;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -47,8 +46,7 @@ pub(super) async fn link_principal(
 ) -> Result<(), Refusal> {
     let view = vault.services.view();
     // A login with a profile was already linked to its entity by the login command.
-    if name.is_empty() || view.state.members().level() < ENTITIES_LEVEL || view.state.areas().people.profile(&principal).is_some()
-    {
+    if name.is_empty() || view.state.areas().people.profile(&principal).is_some() {
         return Ok(());
     }
     let entities = &view.state.areas().entities;

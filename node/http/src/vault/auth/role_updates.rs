@@ -4,7 +4,7 @@ use crate::vault::Vault;
 use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
 use node_domain::identity::{IdentityCommand, RoleUpdate};
-use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use proto::v1;
 
@@ -16,9 +16,7 @@ pub(super) async fn submit(
     identity: &str,
     update: Result<RoleUpdate, Rejection>,
 ) -> Result<(), Refusal> {
-    let keeps_tokens = vault.services.view().state.members().level() >= ACL_LEVEL;
-    let command = update
-        .map(|update| if keeps_tokens { IdentityCommand::UpdateRole(Box::new(update)) } else { update.into_revoking_command() });
+    let command = update.map(|update| IdentityCommand::UpdateRole(Box::new(update)));
     let request = vault.direct_call(call, &call.token, v1::IssuerRequest { name: identity.to_owned() });
     let (caller, request) = vault.services.receive_change(request, operation);
     vault.services.submit(&caller, &request, command.map(|command| Command::Identity(Box::new(command)))).await?;

@@ -16,7 +16,6 @@ use node_domain::auth_type::AuthType;
 use node_domain::identity::{TokenAttributes, token_principal};
 use node_domain::ids::{Accessor, PrincipalName};
 use node_domain::limits::NAME_BYTES_MAX;
-use node_domain::operation::CONTROLS_LEVEL;
 use node_domain::policy::vault_settings::ORPHANS;
 use node_services::api::tokens::create_token;
 use proto::v1;
@@ -152,7 +151,7 @@ pub(super) async fn create(vault: &Vault, call: &Call, role: Option<&str>, is_or
         policies,
         ..Default::default()
     };
-    let attrs = lifetime.mark_periodic(vault, attrs);
+    let attrs = lifetime.mark_periodic(attrs);
     let created = create_token(&vault.services, vault.direct_call(call, &call.token, request), text, attrs).await?;
     let token = created.details.unwrap_or_default();
     let mut reply = auth_reply(vault, &created.token, &token, Value::Null, call.now);
@@ -241,11 +240,8 @@ impl Lifetime {
 
     /// Records in [`TokenAttributes::PERIODIC`] whether a renewable token is periodic. The attribute is omitted in the common
     /// case: a maximum TTL and no period.
-    fn mark_periodic(&self, vault: &Vault, attrs: Option<TokenAttributes>) -> Option<TokenAttributes> {
+    fn mark_periodic(&self, attrs: Option<TokenAttributes>) -> Option<TokenAttributes> {
         if !self.is_renewable || (!self.is_periodic && self.ttl_ms_max > 0) {
-            return attrs;
-        }
-        if vault.services.view().state.members().level() < CONTROLS_LEVEL {
             return attrs;
         }
         let mut attrs = attrs.unwrap_or_else(|| TokenAttributes::new(Accessor([0; 12])));
@@ -277,7 +273,6 @@ async fn attributes(vault: &Vault, call: &Call, role: &Role, is_batch: bool) -> 
     if metadata.is_empty() && !no_default && !is_batch && alias.is_none() {
         return Ok(None);
     }
-    vault.check_entities_level("tokens can have metadata, an alias, a type, or no default policy")?;
     let holder = match alias {
         Some(alias) => Some(alias_principal(vault, call, role, &alias).await?),
         None => None,

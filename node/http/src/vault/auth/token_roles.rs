@@ -6,7 +6,6 @@ use crate::vault::call::{Call, Verb};
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{Entry, encode_number, entry, number, set_field};
 use node_domain::glob;
-use node_domain::operation::ACL_LEVEL;
 use serde_json::{Value, json};
 
 /// The settings store entry kind for token roles.
@@ -240,10 +239,6 @@ pub(super) async fn route(vault: &Vault, call: &Call, name: &str) -> Result<Repl
         }
         (Verb::Delete, _) => vault.delete_entry(call, KIND, &full_name).await.map(|()| Reply::NoContent),
         (Verb::Write, name) => {
-            if call.namespace.is_some() {
-                // An earlier release would resolve the role's policy names in the root namespace.
-                vault.check_level(ACL_LEVEL, "namespaces can have their own token roles")?;
-            }
             let mut role = Role::find_in_namespace(vault, call, name).unwrap_or_default().update(call)?;
             // An empty entry would mean "no role".
             role.extend(entry([("name", name.to_owned()), (NAMESPACE, call.namespace.clone().unwrap_or_default())]));

@@ -15,7 +15,7 @@ use node_domain::auth_type::AuthType;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::Accessor;
 use node_domain::mount_names::name_in_mount;
-use node_domain::operation::{ACL_LEVEL, CONTROLS_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_services::api::tokens::renew_token;
 use proto::v1;
 use serde_json::{Value, json};
@@ -238,12 +238,7 @@ async fn renew(vault: &Vault, call: &Call, operation: &str) -> Result<Reply, Ref
     };
     let increment_ms = call.duration_ms("increment")?.unwrap_or(0);
     let request = v1::RenewTokenRequest { accessor: accessor.clone(), increment_ms };
-    let command: fn(Option<Accessor>, u64) -> IdentityCommand = if vault.services.view().state.members().level() >= CONTROLS_LEVEL
-    {
-        |accessor, increment_ms| IdentityCommand::ExtendToken { accessor, increment_ms }
-    } else {
-        |accessor, increment_ms| IdentityCommand::RenewToken { accessor, increment_ms }
-    };
+    let command = |accessor, increment_ms| IdentityCommand::ExtendToken { accessor, increment_ms };
     let renewed =
         match renew_token(&vault.services, vault.direct_call(call, &call.token, request), command).await.map_err(Status::from) {
             Err(status) if status.code() == Code::InvalidArgument && is_nonrenewable(vault, call, &accessor) => {
@@ -300,7 +295,6 @@ async fn revoke_accessor(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     let is_wrapping =
         |accessor: &Accessor| vault.services.view().state.identity().wrapped_by_accessor(accessor, call.now).is_some();
     if let Some(accessor) = Accessor::parse(&request.accessor).ok().filter(is_wrapping) {
-        vault.check_level(ACL_LEVEL, "a wrapping token can be revoked")?;
         let (caller, request) =
             vault.services.receive_change(vault.direct_call(call, &call.token, request), Operation::TokenRevoke);
         let command = Command::Identity(Box::new(IdentityCommand::RevokeWrapped { accessor }));
@@ -324,7 +318,6 @@ async fn revoke_orphan(vault: &Vault, call: &Call) -> Result<Reply, Refusal> {
     if vault.services.view().state.children_count(&accessor) == 0 {
         return revoke(call, found.accessor).await;
     }
-    vault.check_entities_level("a token can be revoked without its children")?;
     let request = vault.direct_call(call, &call.token, v1::RevokeTokenRequest { accessor: found.accessor });
     let (caller, request) = vault.services.receive_change(request, Operation::TokenRevoke);
     let command = Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor }));

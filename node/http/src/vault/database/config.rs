@@ -14,7 +14,6 @@ use crate::vault::settings_store::names_below;
 use crate::vault::verbatim_settings::{JsonType, Setting};
 use crate::vault::{Vault, client, kv};
 use node_domain::ids::EnvironmentName;
-use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::policy::Capability;
 use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
 use node_domain::rotation::SystemTls;
@@ -207,13 +206,12 @@ fn primary(connection: &v1::Connection) -> &str {
 
 /// Whether to verify only the server's CA, and not its host name. Follows the URL's `sslmode`, or the stored setting if there is
 /// none. Falls back to `false` where `verify-ca` is not possible.
-fn verifies_only_ca(vault: &Vault, call: &Call, connection: &v1::Connection) -> Result<bool, Refusal> {
+fn verifies_only_ca(call: &Call, connection: &v1::Connection) -> Result<bool, Refusal> {
     let url = connection_url(call)?.unwrap_or_default();
     let mode = url.rsplit('@').next().unwrap_or_default().split(['?', '&']).find_map(|option| option.strip_prefix("sslmode="));
     let is_wanted =
         mode.map_or(connection.verify_ca, |mode| mode == "verify-ca") && call.nonempty_text("tls_server_name")?.is_none();
-    let is_upgraded = vault.services.view().state.members().level() >= MAINTENANCE_LEVEL;
-    Ok(is_wanted && is_upgraded && !connection.tls_off && !connection.ca_pem.is_empty())
+    Ok(is_wanted && !connection.tls_off && !connection.ca_pem.is_empty())
 }
 
 /// Refuses settings that restrict which server is trusted and cannot be enforced, and warns about other unused options of the URL.
@@ -273,7 +271,7 @@ pub(super) async fn write(vault: &Vault, call: &Call, environment: &str, name: &
         connection.tls_off = !call.is_on("tls")?;
     }
     connection.ca_pem = call.text("tls_ca")?.or(call.text("ca_cert")?).unwrap_or(connection.ca_pem);
-    connection.verify_ca = verifies_only_ca(vault, call, &connection)?;
+    connection.verify_ca = verifies_only_ca(call, &connection)?;
     check_trust(call, &connection).map_err(Refusal::recorded)?;
     let unchecked = call.flag("verify_connection")? == Some(false);
     let mut admin_secret = None;

@@ -6,7 +6,6 @@ use crate::vault::times::rfc3339;
 use crate::vault::verbatim_settings::{JsonType, Setting};
 use axum::http::StatusCode;
 use node_domain::areas::pki::{Authority, Issuer, KeyFamily};
-use node_domain::operation::ACL_LEVEL;
 use node_services::pki::{URL_LISTS, certificate_pem, chain};
 use proto::v1;
 use serde_json::{Value, json};
@@ -92,9 +91,6 @@ fn parse_urls(ctx: &PkiContext<'_>, reference: &str) -> Result<[Option<Vec<Strin
     let lists = [issuing?, crl?, ocsp?];
     let sent: Vec<&String> = lists.iter().flatten().flatten().collect();
     let templating = ctx.call.flag(TEMPLATING)?;
-    if !sent.is_empty() {
-        ctx.vault.check_level(ACL_LEVEL, "an issuer can have its own URLs")?;
-    }
     let is_url = |url: &str| url.contains("://") || url.starts_with("{{cluster_");
     if let Some(url) = sent.iter().find(|url| !is_url(url) || !url.bytes().all(|byte| byte.is_ascii_graphic())) {
         return Err(Refusal::invalid(format!("invalid URL {url:?}: write it like http://pki.example.org/crl")));

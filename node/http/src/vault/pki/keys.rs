@@ -6,7 +6,7 @@ use node_core::status::Code;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::pki::{Authority, PkiAction, PkiCommand};
 use node_domain::ids::{EnvironmentName, PkiName};
-use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use serde_json::{Map, Value, json};
 
@@ -29,7 +29,6 @@ pub(super) async fn rename(ctx: &PkiContext<'_>, reference: &str) -> Result<Repl
     let vault = ctx.vault;
     let call = ctx.call;
     let Some(name) = call.text("key_name")? else { return read(ctx, reference).await };
-    vault.check_level(ACL_LEVEL, "a key can be renamed")?;
     let id = ctx.local_ca().and_then(|ca| Some(ca.key(reference)?.id.to_string()));
     let (caller, request) =
         vault.services.receive_change(vault.direct_call(call, &call.token, ctx.ca_request()), Operation::PkiConfigure);

@@ -10,7 +10,6 @@ use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{Entry, VAULT_ENV, entry};
 use node_domain::auth_type::AuthType;
 use node_domain::mount_names::{name_prefix, names_overlap};
-use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::state::AuthMount;
 use serde_json::{Map, Value, json};
 
@@ -91,9 +90,6 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
     let kind = call.text("type")?.unwrap_or_default();
     if !is_supported_type(&kind) || kind == AuthType::Token.word() {
         return Err(Refusal::invalid(format!("plugin not found in the catalog: {kind}")));
-    }
-    if kind == AuthType::Aws.word() {
-        vault.check_level(MAINTENANCE_LEVEL, "the aws auth method can be enabled")?;
     }
     // A built-in mount can be enabled once, because setup scripts do that.
     if vault.entry(AUTH_MOUNTS, path).is_some_and(|settings| !settings.contains_key("off")) || path == "token" {

@@ -9,7 +9,6 @@ use crate::vault::mounts::{BUILT_IN_KIND, DATABASE, LEASE_SECONDS, Mount, TRANSI
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{VAULT_ENV, number};
 use node_domain::ids::EnvironmentName;
-use node_domain::operation::ACL_LEVEL;
 use node_domain::policy::Capability;
 
 /// Returns the built-in `database/` mount if it should be listed: it has been enabled, or has a connection.
@@ -27,8 +26,6 @@ pub(super) async fn enable(vault: &Vault, call: &Call, mount: &Mount) -> Result<
     let path = &mount.path;
     let reason = if has_settings(vault, mount) {
         format!("{path} is already enabled. Change them with `vault secrets tune`")
-    } else if vault.services.view().state.members().level() < ACL_LEVEL {
-        "not every node of the cluster runs this release".to_owned()
     } else if !may_configure(vault, call, mount) {
         "the token may not configure mounts".to_owned()
     } else {

@@ -9,7 +9,6 @@ use crate::vault::namespaces::{DELETED, NAMESPACE_KIND};
 use crate::vault::reply::{Envelope, Refusal, Reply, ignore_code};
 use crate::vault::settings_store::{Entry, VAULT_ENV, encode_flag};
 use crate::vault::{Vault, client};
-use node_domain::operation::ACL_LEVEL;
 use node_domain::state::namespaces::{description, environment_name};
 use proto::v1;
 use serde_json::{Map, Value, json};
@@ -169,7 +168,6 @@ impl Namespace<'_> {
             // Creating the environment makes the remaining checks.
             return Ok(());
         }
-        self.vault.check_level(ACL_LEVEL, "namespaces can be nested or have such names")?;
         if !is_plain && (RESERVED.contains(&name) || KV_ENDPOINTS.contains(&name) || call.namespace.as_deref() == Some(VAULT_ENV))
         {
             return Err(Refusal::invalid(format!("the name {name:?} is reserved here: choose another name")));

@@ -8,7 +8,6 @@ use axum::http::StatusCode;
 use node_domain::identity::WrapSource;
 use node_domain::ids::EnvironmentName;
 use node_domain::limits::{WRAP_INPUT_BYTES_MAX, WRAP_TTL_MS_MAX};
-use node_domain::members::WRAP_SOURCES_LEVEL;
 use node_domain::operation::Operation;
 use proto::v1;
 use proto::v1::unwrap_response::Contents;
@@ -53,10 +52,6 @@ pub(in crate::vault) async fn wrap_response(vault: &Vault, call: &Call, reply: R
 
 /// Returns the environment that the response comes from, if any, as for a key, database credentials or a plaintext.
 fn source_environment(vault: &Vault, call: &Call) -> Option<Source> {
-    // A leader of an older release would mistake a source without a secret for a secret that no longer exists.
-    if vault.services.view().state.members().level() < WRAP_SOURCES_LEVEL {
-        return None;
-    }
     let environment = match (call.path.split('/').next()?, vault.mount_of(call, &call.path)) {
         ("sys" | "auth" | "cubbyhole", _) => return None,
         (_, Some((mount, _))) => mount.location.environment,

@@ -66,7 +66,6 @@ pub(super) async fn import(ctx: &TransitContext<'_>, name: &str) -> Result<Reply
     if request.rotate_every_ms > 0 && !key_import.may_rotate {
         return Err(Refusal::invalid("allow_rotation must be set to true if auto-rotation is enabled"));
     }
-    ctx.vault.check_entities_level("keys can be imported")?;
     let request = ctx.vault.direct_call(ctx.call, &ctx.call.token, request);
     ctx.local_service().import(request, key_import).await?;
     Ok(Reply::NoContent)
@@ -75,7 +74,6 @@ pub(super) async fn import(ctx: &TransitContext<'_>, name: &str) -> Result<Reply
 pub(super) async fn import_version(ctx: &TransitContext<'_>, name: &str) -> Result<Reply, Refusal> {
     let key_import = parse_import(ctx)?;
     let version = ctx.call.number_u32("version")?.unwrap_or(0);
-    ctx.vault.check_entities_level("keys can be imported")?;
     let request = ctx.vault.direct_call(ctx.call, &ctx.call.token, ctx.key_request(name));
     let result = ctx.local_service().import_version(request, key_import, version).await;
     let missing = invalid_if_missing(format!("no key found with name {name}; to import a new key, use the import/ endpoint"));

@@ -11,7 +11,6 @@ use node_core::journal_index::{self, PromotionReadMode, QueryError, ReadVersion}
 use node_core::status::Refused;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, PrincipalName, Revision, Stamp};
-use node_domain::members::READERS_LEVEL;
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
 use proto::v1;
@@ -21,14 +20,10 @@ use storage::journal_index::{RecordFilter, Search, Subject};
 impl AuditService {
     pub(super) async fn readers(&self, call: Call<v1::ReadersRequest>) -> Reply<v1::ReadersResponse> {
         let services = &self.0;
-        let operation = self.supported_operation(Operation::AuditReaders);
-        let (caller, message) = services.receive(call, operation);
+        let (caller, message) = services.receive(call, Operation::AuditReaders);
         let target = convert::environment(&message.environment);
         let target = target.and_then(|environment| Ok((environment, convert::path(&message.path)?)));
-        let command = target.clone().map(|(environment, path)| match operation {
-            Operation::AuditReaders => Command::AskReaders { environment, path },
-            older => Self::command(older, path.as_str()),
-        });
+        let command = target.clone().map(|(environment, path)| Command::AskReaders { environment, path });
         let committed = services.submit(&caller, &message, command).await?;
         let (environment, path) = target?;
         let env_state = committed.view.state.environment(&environment)?;
@@ -88,8 +83,7 @@ impl AuditService {
     }
 
     pub(super) async fn seen(&self, call: Call<v1::SeenRequest>) -> Reply<v1::SeenResponse> {
-        let operation = self.supported_operation(Operation::AuditSeen);
-        let (caller, message) = self.0.receive(call, operation);
+        let (caller, message) = self.0.receive(call, Operation::AuditSeen);
         let committed = self.0.submit(&caller, &message, Ok(Self::command(caller.operation, &message.principal))).await?;
         let state = &committed.view.state;
         let logins = people::resolve_logins(&self.0, &caller, state, &message.principal, SearchDepth::Archive).await?;
@@ -115,8 +109,7 @@ impl AuditService {
     }
 
     pub(super) async fn totals(&self, call: Call<v1::TotalsRequest>) -> Reply<v1::TotalsResponse> {
-        let operation = self.supported_operation(Operation::AuditTotals);
-        let (caller, message) = self.0.receive(call, operation);
+        let (caller, message) = self.0.receive(call, Operation::AuditTotals);
         let parse = || Ok::<_, Rejection>((EnvironmentName::parse(&message.environment)?, Folder::parse(&message.prefix)?));
         let target = parse();
         let subject = format!("{}:{}", message.environment, message.prefix);
@@ -145,11 +138,6 @@ impl AuditService {
             used: total.used,
         });
         Ok(v1::TotalsResponse { secrets: secrets.collect(), counted_from_ms, coverage: Some(covered) })
-    }
-
-    /// The operation to record for a report. Falls back to `AuditQuery` until all members support the specific one.
-    fn supported_operation(&self, operation: Operation) -> Operation {
-        if self.0.view().state.members().level() >= READERS_LEVEL { operation } else { Operation::AuditQuery }
     }
 }
 

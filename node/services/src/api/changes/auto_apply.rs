@@ -3,7 +3,7 @@
 use super::items;
 use crate::request::{ATTEMPTS_MAX, Caller, Committed, ServiceContext, TokenStatus};
 use node_core::status::Refused;
-use node_domain::areas::changes::{AUTO_APPLY_LEVEL, ChangeRule, ChangeStatus, Exception};
+use node_domain::areas::changes::{ChangeRule, ChangeStatus, Exception};
 use node_domain::decide::AutoApply;
 use node_domain::operation::Operation;
 use node_domain::{Rejection, RejectionKind};
@@ -12,16 +12,14 @@ use proto::v1;
 /// The calling program in the audit records. They have no client address, because the requester is not connected.
 const PROGRAM: &str = "auto-apply";
 
-/// Sets the option of a rule. Without `wanted`, the stored rule's setting is kept, so that older clients do not change it.
-pub(super) fn set_option(services: &ServiceContext, mut rule: ChangeRule, wanted: Option<bool>) -> Result<ChangeRule, Rejection> {
+/// Sets the option of a rule. Without `wanted`, the stored rule's setting is kept.
+pub(super) fn set_option(services: &ServiceContext, mut rule: ChangeRule, wanted: Option<bool>) -> ChangeRule {
     let view = services.view();
     let stored = view.state.areas().changes.rule(&rule.environment, &rule.folder);
     if wanted.unwrap_or(stored.is_some_and(ChangeRule::has_auto_apply)) {
-        // A leader of an earlier release cannot decode the rule.
-        services.check_feature(AUTO_APPLY_LEVEL, "applying changes automatically")?;
         rule.exceptions.insert(Exception::AutoApply);
     }
-    Ok(rule)
+    rule
 }
 
 /// Applies the request if it now has its approvals and its rules have the option. `done` then becomes the outcome of that.

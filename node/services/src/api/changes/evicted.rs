@@ -8,9 +8,7 @@ use crate::api::audit::lookup;
 use crate::request::{Caller, Reply, ServiceContext};
 use node_domain::Event;
 use node_domain::areas::AreaEvent;
-use node_domain::areas::changes::{
-    ChangeRequest, ChangesCommand, ChangesEvent, Closure, EVICTED_REQUESTS_LEVEL, Outcome, RequestRef,
-};
+use node_domain::areas::changes::{ChangeRequest, ChangesCommand, ChangesEvent, Closure, Outcome, RequestRef};
 use node_domain::ids::PrincipalName;
 use node_domain::operation::Operation;
 use proto::v1;
@@ -51,9 +49,7 @@ pub(super) async fn get(
 fn may_be_evicted(services: &ServiceContext, id: u64) -> bool {
     let view = services.view();
     let state = &view.state;
-    state.members().level() >= EVICTED_REQUESTS_LEVEL
-        && (1..=state.revision().0).contains(&id)
-        && state.areas().changes.request(id).is_none()
+    (1..=state.revision().0).contains(&id) && state.areas().changes.request(id).is_none()
 }
 
 /// Adds the approvals and the outcome from the records up to `head`.

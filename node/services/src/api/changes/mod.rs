@@ -31,7 +31,7 @@ impl ChangesService {
         let requested = proposal::parse_rule(&message.environment, &message.folder, message.approvals, &message.exceptions);
         let authenticated = self.0.check_authenticated(&caller).await;
         let requested = authenticated.and(requested).map(|rule| rules::resolve_logins(&self.0.view().state, rule));
-        let requested = requested.and_then(|rule| auto_apply::set_option(&self.0, rule, message.auto_apply));
+        let requested = requested.map(|rule| auto_apply::set_option(&self.0, rule, message.auto_apply));
         let requested = match requested {
             Ok(rule) => rules::check_folder(&self.0, &caller, &rule).await.map(|()| rule),
             invalid => invalid,
@@ -85,10 +85,7 @@ impl ChangesService {
 
     async fn reveal(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::RevealChangeResponse> {
         let (caller, message) = self.0.receive(call, Operation::ChangeReveal);
-        // A leader of an earlier release cannot decode the command.
-        let supported = self.0.check_feature(Operation::ChangeReveal.level(), "revealing a change request");
-        let done =
-            self.0.submit(&caller, &message, supported.map(|()| command(ChangesCommand::Reveal { id: message.id }))).await?;
+        let done = self.0.submit(&caller, &message, Ok(command(ChangesCommand::Reveal { id: message.id }))).await?;
         reveal::decrypt_values(&self.0, &caller, done, message.id).await
     }
 

@@ -18,7 +18,7 @@ use node_domain::identity::{
     Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped, user_principal,
 };
 use node_domain::ids::{IdentityName, PrincipalName, Stamp, TokenHash};
-use node_domain::operation::{DEPARTURES_LEVEL, Operation, RECOVERY_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State, limits};
 use proto::v1;
 use std::sync::Arc;
@@ -26,7 +26,6 @@ use zeroize::Zeroizing;
 
 /// Long enough for a weekend.
 const TTL_MS_DEFAULT: u64 = 3 * 24 * 60 * 60 * 1000;
-const FEATURE: &str = "an invitation";
 
 pub(crate) struct InvitationsService(pub(crate) Arc<ServiceContext>);
 
@@ -38,7 +37,7 @@ impl InvitationsService {
         let (caller, message) = self.0.receive_change(call, if is_new { Operation::UserCreate } else { Operation::UserPassword });
         let token = new_credential(WRAP_PREFIX, self.0.barrier.entropy());
         let hash = self.0.barrier.token_hash(&token);
-        let command = self.0.check_feature(RECOVERY_LEVEL, FEATURE).and_then(|()| self.parse(&caller, &message, hash));
+        let command = self.parse(&caller, &message, hash);
         let before = self.0.view();
         let done = self.0.submit(&caller, &message, command).await?;
         let link = done.view.state.identity().wrapped(&hash).ok_or_else(|| {
@@ -134,8 +133,6 @@ impl InvitationsService {
         if ends.is_none() && !message.no_policy {
             return Ok(identity(IdentityCommand::Invite(invite)));
         }
-        // A leader of an earlier release cannot decode the command.
-        self.0.check_feature(DEPARTURES_LEVEL, "an invitation with an end date or without a policy")?;
         let command = LifecycleCommand::Invite { invite, ends, is_without_policy: message.no_policy };
         Ok(Command::Area(Box::new(AreaCommand::Lifecycle(command))))
     }
@@ -143,10 +140,7 @@ impl InvitationsService {
     /// The invitation and its user, after the leader has confirmed that it is valid.
     async fn verify(&self, caller: &Caller, request: &(dyn RequestScope + Sync), token: &str) -> Reply<(Wrapped, User)> {
         let hash = self.0.barrier.token_hash(token.trim());
-        let command = match self.0.check_feature(RECOVERY_LEVEL, FEATURE) {
-            Ok(()) => LoginCommand::Invitation { hash, acceptance: None },
-            Err(rejection) => LoginCommand::Flawed { operation: caller.operation, subject: String::new(), rejection },
-        };
+        let command = LoginCommand::Invitation { hash, acceptance: None };
         let done = self.0.submit(caller, request, Ok(login_command(command))).await?;
         let found = done.view.state.identity().invitation(&hash).map(|(link, user)| (link.clone(), user.clone()));
         found.ok_or_else(|| Refused::not_found("the invitation was revoked meanwhile"))

@@ -156,12 +156,7 @@ impl LoginService {
         let version = issuer.version;
         let waiter = caller.waiter();
         let refused = |cause, why: &str, client_error| {
-            CheckedLogin::refused(
-                &view.state,
-                LoginCommand::JwtRefused { issuer: name.clone(), version, cause },
-                why,
-                client_error,
-            )
+            CheckedLogin::refused(LoginCommand::JwtRefused { issuer: name.clone(), version, cause }, why, client_error)
         };
         let verified = match self.0.with_stored_claims(&view, issuer).await {
             Ok(issuer) => match self.0.kubernetes_cluster(&view, &issuer).await? {
@@ -194,7 +189,7 @@ impl LoginService {
         Ok(match verified {
             Ok((jwt::VerifiedJwt { subject, id, expires }, statement)) => {
                 let login = LoginCommand::Jwt(JwtLogin { issuer: issuer_name, version, subject, id, expires, token });
-                CheckedLogin::accepted(&view.state, login, statement)
+                CheckedLogin::accepted(login, statement)
             }
             Err(VerifyError::Invalid((cause, why))) => {
                 tracing::info!(issuer = %name, why, "a JWT login was rejected");
@@ -311,9 +306,9 @@ impl LoginService {
                 Ok(name) => self.check_jwt(&message, &name, &caller, token.hash).await,
                 Err(error) => Err(error.into()),
             };
-            let (command, pending, client_error) = match checked {
-                Ok(CheckedLogin { command, pending, client_error }) => (Ok(command), pending, client_error),
-                Err(unchecked) => (Err(unchecked.into_rejection()?), None, None),
+            let (command, client_error) = match checked {
+                Ok(CheckedLogin { command, client_error }) => (Ok(command), client_error),
+                Err(unchecked) => (Err(unchecked.into_rejection()?), None),
             };
             match self.log_in(&caller, &message, command, &token).await? {
                 Err(rejection) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
@@ -321,11 +316,7 @@ impl LoginService {
                 Err(rejection) if is_overridden(&rejection, client_error.as_ref()) => {
                     return Err(client_error.unwrap_or_else(|| rejection.into()));
                 }
-                outcome => {
-                    let login = outcome?;
-                    self.0.apply_pending(&login, pending).await?;
-                    return Ok(login);
-                }
+                outcome => return Ok(outcome?),
             }
         }
     }

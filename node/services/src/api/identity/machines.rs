@@ -11,7 +11,7 @@ use node_domain::identity::{
 };
 use node_domain::ids::{Accessor, IdentityName, TokenHash};
 use node_domain::limits;
-use node_domain::operation::{Operation, ROLE_IDS_LEVEL};
+use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
 use storage_crypto::entropy::{Entropy, random};
@@ -88,9 +88,7 @@ served! { machines_server::Machines for MachinesService }
 impl MachinesService {
     async fn create(&self, call: Call<v1::CreateMachineRequest>) -> Reply<v1::Machine> {
         let (caller, message) = self.0.receive_change(call, Operation::MachineCreate);
-        let role_id = random(self.0.barrier.entropy());
-        let is_masked = self.0.view().state.members().level() >= ROLE_IDS_LEVEL;
-        let role_id = if is_masked { node_domain::role_ids::mark_unrecorded(role_id) } else { role_id };
+        let role_id = node_domain::role_ids::mark_unrecorded(random(self.0.barrier.entropy()));
         let parse = || {
             Ok::<_, Rejection>(identity(IdentityCommand::CreateMachine {
                 name: IdentityName::parse(&message.name)?,

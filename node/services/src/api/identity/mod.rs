@@ -13,8 +13,8 @@ mod wrapping;
 pub(crate) use invitations::InvitationsService;
 pub use login::{AwsIamLogin, LdapRequest, LoginService, OidcLogin};
 pub(crate) use machines::MachinesService;
-pub use roles::parse_issuer;
 pub(crate) use roles::{CertRolesService, IssuersService};
+pub use roles::{issuer_update, parse_issuer};
 pub(crate) use users::UsersService;
 pub(crate) use wrapping::{WrappingService, check_ttl};
 

@@ -78,8 +78,6 @@ pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
         version: 0,
         updated: Stamp(0),
     };
-    // Checked here and not by the leader, because nodes of the first release forward issuers that they accepted without this
-    // check.
     if issuer.admits_anyone() && !message.any_subject {
         return Err(Rejection::invalid(
             "no bound claim restricts who may log in, so anyone with a token from the issuer could: bind a claim (--bound-claim \
@@ -89,18 +87,13 @@ pub fn parse_issuer(message: &v1::Issuer) -> Result<Issuer, Rejection> {
     Ok(issuer)
 }
 
-impl ServiceContext {
-    /// The change that writes an issuer, with a groups claim unless that is empty.
-    ///
-    /// # Errors
-    /// If the issuer did not parse, or a member runs a release that could not read the change.
-    pub fn issuer_update(&self, issuer: Result<Issuer, Rejection>, groups_claim: &str) -> Result<RoleUpdate, Rejection> {
-        if groups_claim.is_empty() {
-            return issuer.map(RoleUpdate::Issuer);
-        }
-        self.view().state.check_groups_level("a groups claim")?;
-        Ok(RoleUpdate::IssuerWithGroups { issuer: issuer?, groups_claim: groups_claim.to_owned() })
+/// The change that writes an issuer, with a groups claim unless that is empty.
+#[must_use]
+pub fn issuer_update(issuer: Issuer, groups_claim: &str) -> RoleUpdate {
+    if groups_claim.is_empty() {
+        return RoleUpdate::Issuer(issuer);
     }
+    RoleUpdate::IssuerWithGroups { issuer, groups_claim: groups_claim.to_owned() }
 }
 
 /// Limits the size of a key set or its URL before it is parsed.
@@ -171,7 +164,7 @@ impl IssuersService {
         let issuer = parse_issuer(message)?;
         let view = self.0.view();
         let checked = ci_issuers::check_branches(&issuer, view.state.identity().issuer(&issuer.name));
-        let command = identity(self.0.issuer_update(Ok(issuer), &message.groups_claim)?.into_revoking_command());
+        let command = identity(issuer_update(issuer, &message.groups_claim).into_revoking_command());
         match checked {
             // The refusal depends on the stored issuer, so a caller who may not change that gets only the leader's denial.
             Err(rejection) if self.0.predict_rejection(caller, &command).is_none() => Err(rejection),

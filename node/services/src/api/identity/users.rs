@@ -9,7 +9,7 @@ use node_domain::Rejection;
 use node_domain::areas::offboarding::{Item, ItemId, ItemKind};
 use node_domain::identity::{IdentityCommand, PasswordChange, TotpSpec, User, UserSpec, Wrapped};
 use node_domain::ids::{IdentityName, PrincipalName};
-use node_domain::operation::{Operation, PEOPLE_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use proto::v1;
 use std::sync::Arc;
@@ -47,8 +47,7 @@ impl UsersService {
 
     async fn set_totp_requirement(&self, call: Call<v1::UserRequest>, required: bool) -> Reply<v1::User> {
         let (caller, message) = self.0.receive_change(call, Operation::UserRequireTotp);
-        let supported = self.0.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor");
-        let name = supported.and_then(|()| IdentityName::parse(&message.name).map_err(Rejection::from));
+        let name = IdentityName::parse(&message.name).map_err(Rejection::from);
         let command = name.map(|name| identity(IdentityCommand::RequireTotp { name, required }));
         let done = self.0.submit(&caller, &message, command).await?;
         let changed = find_user(&done, &message.name)?;

@@ -142,10 +142,6 @@ impl ConnectionsService {
             Ok(parsed) => parsed,
             Err(rejection) => return Ok(Err(rejection)),
         };
-        // An older leader could not decode the command, so it is not forwarded.
-        if let Err(rejection) = self.0.view().state.check_connection_level(&connection) {
-            return Ok(Err(rejection));
-        }
         let mut findings = Findings::default();
         if !message.unchecked {
             match self.probe(caller, message, &environment, &connection).await? {

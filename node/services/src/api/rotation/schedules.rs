@@ -12,8 +12,7 @@ use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::rotation::{
-    Alphabet, EXPLICIT_ALPHABET_LEVEL, Generator, GeneratorKind, RotationCommand, Schedule, Strategy, Target, TargetBinding,
-    When, Window,
+    Alphabet, Generator, GeneratorKind, RotationCommand, Schedule, Strategy, Target, TargetBinding, When, Window,
 };
 use node_domain::secret::SecretType;
 use node_domain::{Rejection, State, limits};
@@ -42,11 +41,10 @@ impl SchedulesService {
     async fn put(&self, call: Call<v1::Schedule>) -> Reply<v1::Schedule> {
         let (caller, message) = self.0.receive_change(call, Operation::SchedulePut);
         let view = if schedule_defaults::reads_state(&message) { self.0.catch_up(&caller).await } else { self.0.view() };
-        let level = view.state.members().level();
         let parsed = check_not_folder(&view, &caller, &message)
             .and_then(|()| schedule_defaults::resolve(&view, &caller, &message))
             .and_then(|resolved| parse(&resolved))
-            .map(|(environment, schedule)| (environment, with_explicit_alphabet(schedule, &message, level)));
+            .map(|(environment, schedule)| (environment, with_explicit_alphabet(schedule, &message)));
         let command = parsed
             .clone()
             .map(|(environment, schedule)| rotation(RotationCommand::PutSchedule { environment, schedule: Box::new(schedule) }));
@@ -171,9 +169,9 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
 }
 
 /// Marks a schedule whose only option is the default alphabet, because one without options keeps the form of its values.
-fn with_explicit_alphabet(mut schedule: Schedule, message: &v1::Schedule, level: u32) -> Schedule {
+fn with_explicit_alphabet(mut schedule: Schedule, message: &v1::Schedule) -> Schedule {
     let is_named = message.generator.as_ref().is_some_and(|generator| !generator.alphabet.is_empty() && !generator.keeps_form);
-    if is_named && schedule.generator == Generator::default() && level >= EXPLICIT_ALPHABET_LEVEL {
+    if is_named && schedule.generator == Generator::default() {
         schedule.generator.alphabet = Alphabet::ExplicitLetters;
     }
     schedule
@@ -376,17 +374,16 @@ mod tests {
 
     #[test]
     fn naming_the_default_alphabet_survives_a_round_trip_and_so_does_naming_none() {
-        let stored = |message: &v1::Schedule, level| with_explicit_alphabet(parse(message).unwrap().1, message, level);
+        let stored = |message: &v1::Schedule| with_explicit_alphabet(parse(message).unwrap().1, message);
         let environment = EnvironmentName::parse("production").unwrap();
         for (alphabet, expected) in [("", Alphabet::Letters), ("letters", Alphabet::ExplicitLetters)] {
             let generator = Some(v1::ValueGenerator { alphabet: alphabet.into(), ..Default::default() });
             let message = v1::Schedule { generator, ..asked(ProtoWhen::Every("daily".into())) };
-            let schedule = stored(&message, EXPLICIT_ALPHABET_LEVEL);
+            let schedule = stored(&message);
             assert_eq!(schedule.generator.alphabet, expected);
             let shown = to_proto(&environment, &schedule);
             assert_eq!(shown.generator.as_ref().unwrap().alphabet, "letters");
-            assert_eq!(stored(&shown, EXPLICIT_ALPHABET_LEVEL), schedule);
-            assert_eq!(stored(&message, EXPLICIT_ALPHABET_LEVEL - 1).generator, Generator::default(), "older members decode it");
+            assert_eq!(stored(&shown), schedule);
         }
     }
 

@@ -76,7 +76,7 @@ pub(super) fn page(view: &View, env: &Environment, query: &StatusQuery, filter: 
     let rotations: Vec<v1::Rotation> = matching.by_ref().take(query.size).collect();
     let is_last = matching.peek().is_none();
     let next = rotations.last().filter(|_| !is_last).map(|last| last.path.clone()).unwrap_or_default();
-    (rotations, cursor::encode(&view.state, next))
+    (rotations, cursor::encode(next))
 }
 
 /// Returns a secret's schedule. A secret that is pulled from an external store has none, because that store is its only writer.

@@ -7,7 +7,7 @@ use crate::request::Committed;
 use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::guard::{GuardCommand, Promotion, PromotionItem};
-use node_domain::operation::{FOLDERS_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{Command, Context, Reason, Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ impl<'a> Runner<'a> {
     async fn copy_or_move(&mut self) -> Result<(), TransferError> {
         let transfer = self.transfer;
         let plan = self.plan;
-        for batch in batches(&plan.items, if self.has_folders_level() { limits::TRANSFER_BATCH_MAX } else { 1 }) {
+        for batch in batches(&plan.items, limits::TRANSFER_BATCH_MAX) {
             if self.is_simulated {
                 let command = transfer.command(batch).await?;
                 self.simulate(command).await?;
@@ -80,8 +80,11 @@ impl<'a> Runner<'a> {
     async fn promote(&mut self) -> Result<Vec<u64>, TransferError> {
         let plan = self.plan;
         // A large copy leaves half of the caller's quota of open promotions for other work.
-        let max = if self.has_folders_level() { limits::LARGE_PROMOTION_ITEMS_MAX } else { limits::PROMOTION_ITEMS_MAX };
-        let size = plan.items.len().div_ceil(limits::OWN_PROMOTIONS_MAX / 2).clamp(limits::PROMOTION_ITEMS_MAX, max);
+        let size = plan
+            .items
+            .len()
+            .div_ceil(limits::OWN_PROMOTIONS_MAX / 2)
+            .clamp(limits::PROMOTION_ITEMS_MAX, limits::LARGE_PROMOTION_ITEMS_MAX);
         let mut waiting = Vec::new();
         if plan.needs_approval() {
             for batch in batches(&plan.items, size) {
@@ -160,10 +163,6 @@ impl<'a> Runner<'a> {
         let after = tokio::task::spawn_blocking(simulate).await;
         self.view = after.map_err(|error| Refused::fault("simulating a transfer", &error))??;
         Ok(())
-    }
-
-    fn has_folders_level(&self) -> bool {
-        self.plan.view.state.members().level() >= FOLDERS_LEVEL
     }
 }
 

@@ -123,10 +123,6 @@ impl Target {
         }
     }
 
-    pub(crate) fn uses_oauth(&self) -> bool {
-        matches!(self, Target::Smtp(Smtp { oauth: Some(_), .. }))
-    }
-
     pub fn seal(&self, barrier: &Barrier, name: &SinkName) -> Result<Vec<u8>, BarrierError> {
         let bytes = Zeroizing::new(serde_json::to_vec(self).expect("a target is texts and numbers"));
         barrier.seal_system(&encryption_context(name), &bytes)

@@ -18,7 +18,7 @@ use node_domain::Command;
 use node_domain::identity::{IdentityCommand, Machine, RoleUpdate};
 use node_domain::ids::{Accessor, IdentityName};
 use node_domain::mount_names::is_hashed;
-use node_domain::operation::{ENTITIES_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::{LOGIN_NETWORKS, MACHINE, NO_SECRET_ID};
 use node_domain::state::AuthMount;
 use node_services::api::{convert, identity};
@@ -263,10 +263,7 @@ async fn write(role: &Role<'_>) -> Result<Reply, Refusal> {
     // as it.
     let is_public = call.flag("bind_secret_id")?.map_or(was_public, |is_bound| !is_bound);
     set_field(&mut settings, NO_SECRET_ID, Some(encode_flag(is_public)));
-    // Nodes of an older release know one list of networks for both secret ids and tokens.
-    let has_split_cidrs = role.vault.services.view().state.members().level() >= ENTITIES_LEVEL;
-    let token_call = if has_split_cidrs { Some(split_login_networks(call, &mut settings)?) } else { None };
-    let mut wanted = parse_grants(token_call.as_ref().unwrap_or(call), before)?;
+    let mut wanted = parse_grants(&split_login_networks(call, &mut settings)?, before)?;
     token_settings::update(call, &wanted, &mut settings)?;
     lifetimes.apply(&mut wanted, number(&settings, PERIOD));
     lifetimes.store(&wanted, &mut settings);

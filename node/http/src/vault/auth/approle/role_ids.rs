@@ -5,7 +5,6 @@ use crate::vault::auth::require_root_namespace;
 use crate::vault::paths::to_holdfast;
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{VAULT_ENV, encode_flag, entry, set_field};
-use node_domain::operation::ROLE_IDS_LEVEL;
 use node_domain::policy::vault_settings::{MACHINE, ROLE_ID, UNRECORDED};
 
 pub(super) async fn set_custom(role: &Role<'_>) -> Result<Reply, Refusal> {
@@ -43,6 +42,5 @@ fn stays_unrecorded(role: &Role<'_>, role_id: &str) -> bool {
     let vault = role.vault;
     let path = format!("{ROLE_IDS}/{}", to_holdfast(role_id));
     let earlier = vault.environment(VAULT_ENV).and_then(|env| env.secrets.get(path.as_str()).cloned());
-    vault.services.view().state.members().level() >= ROLE_IDS_LEVEL
-        && earlier.is_none_or(|entry| entry.about.custom.contains_key(UNRECORDED))
+    earlier.is_none_or(|entry| entry.about.custom.contains_key(UNRECORDED))
 }

@@ -6,7 +6,6 @@ use crate::vault::auth::Mount;
 use crate::vault::call::Call;
 use crate::vault::pending_credential::PendingCredential;
 use crate::vault::reply::Refusal;
-use node_domain::operation::LDAP_LEVEL;
 use node_services::authn::kubernetes::REVIEWER_SET;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -31,8 +30,6 @@ pub(super) async fn store_reviewer(vault: &Vault, call: &Call, mount: &Mount<'_>
     if token.is_empty() && !credentials::exists(vault, mount) {
         return Ok(None);
     }
-    // Nodes of an earlier release would show it to everybody who may read all secrets.
-    vault.check_level(LDAP_LEVEL, "token_reviewer_jwt can be stored")?;
     vault.ensure_settings_env(call).await?;
     credentials::store(vault, call, mount, &call.text("kubernetes_host")?.unwrap_or_default(), &token).await
 }

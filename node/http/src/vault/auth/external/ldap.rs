@@ -6,7 +6,6 @@
 mod config;
 
 use super::{MOUNTS, PROOF, ROLES, Role, credentials, second_factor};
-use crate::vault::auth::entities::link_entity;
 use crate::vault::auth::grants::parse_policies;
 use crate::vault::auth::{Mount, auth_reply, login_error, require_root_namespace, role_updates};
 use crate::vault::call::{Call, Verb};
@@ -19,7 +18,7 @@ use node_domain::identity::{GROUPS, IdentityCommand, Issuer, IssuerKeys, NO_AUDI
 use node_domain::ids::{IdentityName, PrincipalName, Stamp};
 use node_domain::limits::CUSTOM_VALUE_BYTES_MAX;
 use node_domain::mount_names::{name_prefix, short_prefix};
-use node_domain::operation::{LDAP_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{Command, Rejection};
 use node_services::api::identity::{LdapRequest, LoginService, parse_grants};
 use node_services::authn::ldap::{ALL_USERS_ROLE, CASE_SENSITIVE, LOCAL_GROUPS, normalize_name, role_name};
@@ -91,12 +90,6 @@ impl LdapMount<'_> {
         view.state.identity().issuers().filter(|role| role.keys == keys).map(|role| role.name.clone()).collect()
     }
 
-    /// Refuses the request until every node supports LDAP. Earlier releases cannot read LDAP login records, and reveal the bind
-    /// password to anyone who may read all secrets.
-    fn check_level(&self) -> Result<(), Refusal> {
-        self.vault.check_level(LDAP_LEVEL, "LDAP login is available")
-    }
-
     fn is_case_sensitive(&self) -> bool {
         self.vault.entry(MOUNTS, self.mount.path).is_some_and(|attrs| attrs.contains_key(CASE_SENSITIVE))
     }
@@ -151,7 +144,6 @@ impl LdapMount<'_> {
         require_root_namespace(self.call)?;
         let (role, key) = self.role_and_key(kind, name)?;
         self.vault.authorize(self.call, "identities", "", role.as_str()).await?;
-        self.check_level()?;
         let policies = parse_policies(self.call, &["policies"])?.unwrap_or_default();
         let groups = if kind == "users" { self.call.texts("groups")?.unwrap_or_default() } else { Vec::new() };
         let case_sensitive = self.is_case_sensitive();
@@ -347,7 +339,6 @@ impl LdapMount<'_> {
         // Some servers accept any bind with an empty password.
         let password = call.nonempty_text("password")?;
         let password = password.ok_or_else(|| Refusal::invalid(NO_PASSWORD))?;
-        self.check_level()?;
         let request = LdapRequest {
             mount: mount.path.to_owned(),
             role_prefix: self.role_prefix(),
@@ -361,16 +352,6 @@ impl LdapMount<'_> {
         let user = user.map_err(|refused| login_error(refused.into(), BIND_FAILED))?;
         call.requester().mark_logged_in();
         let token = user.login.details.unwrap_or_default();
-        if let Some(profile) = user.pending {
-            let alias_name = profile.alias_name.as_ref().unwrap_or(&token.principal);
-            // LDAP lookups ignore case, so an alias that differs only in case belongs to this user.
-            let view = vault.services.view();
-            let existing =
-                view.state.areas().entities.alias_at(false, &mount.accessor(), alias_name).filter(|_| profile.ignores_case);
-            link_entity(vault, mount, &token, existing.map_or(alias_name, |(_, alias)| &alias.name)).await?;
-            let groups = profile.attributes.groups.into_iter().flatten().chain(profile.local_groups);
-            vault.services.sync_groups(&token, None, Some(groups.collect())).await?;
-        }
         let mut reply = auth_reply(vault, &user.login.token, &token, json!({ "username": user.name }), call.now);
         if let Reply::Enveloped(envelope) = &mut reply
             && !user.has_groups

@@ -38,7 +38,7 @@ use node_domain::auth_type::AuthType;
 use node_domain::identity::{Grants, NONCE};
 use node_domain::ids::IdentityName;
 use node_domain::mount_names::is_hashed;
-use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::state::AuthMount;
 use node_services::api::identity;
 use proto::v1;
@@ -161,7 +161,7 @@ impl Role<'_> {
         // Warn only for OIDC roles: a JWT role without bound claims is meant to admit everyone.
         let oidc_issuer = parsed.as_ref().ok().filter(|issuer| issuer.bound_claims.contains_key(NONCE));
         let warning = oidc_issuer.and_then(|issuer| issuer.warnings().into_iter().next());
-        let update = self.vault.services.issuer_update(parsed, &issuer.groups_claim);
+        let update = parsed.map(|parsed| identity::issuer_update(parsed, &issuer.groups_claim));
         role_updates::submit(self.vault, self.call, Operation::IssuerPut, &issuer.name, update).await?;
         Ok(warning)
     }
@@ -299,9 +299,6 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
     let settings = merge_settings(call, (!has_diverged).then_some(before));
     let merged = call.with_body(settings.clone());
     validate(role, fields.as_ref(), &merged)?;
-    if merged.number("token_num_uses")?.is_some_and(|uses| uses > 0) {
-        vault.check_level(ACL_LEVEL, "this auth method supports token_num_uses")?;
-    }
     let mut limits = token_settings::role_entry(&merged).map_err(Refusal::recorded)?;
     if supports_oidc(role.mount.kind) {
         schema::warn_about_jwt_role(call, &merged).map_err(Refusal::recorded)?;

@@ -12,7 +12,7 @@ use node_core::status::Refused;
 use node_domain::identity::Issuer;
 use node_domain::ids::IdentityName;
 use node_domain::limits::QUOTE_BYTES_MAX;
-use node_domain::operation::{LDAP_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_services::api::identity::{LoginService, OidcLogin};
 use node_services::authn::oidc::{AuthorizationCode, ENDPOINTS_KEY, PendingLogin, client_nonce_hash, is_allowed_redirect, nonce};
 use proto::v1;
@@ -54,8 +54,6 @@ pub(super) async fn store_client_secret(
     if secret.is_empty() && !credentials::exists(vault, mount) {
         return Ok(None);
     }
-    // Nodes of an earlier release would reveal it to anyone who may read all secrets.
-    vault.check_level(LDAP_LEVEL, "OIDC browser login is available")?;
     vault.ensure_settings_env(call).await?;
     credentials::store(vault, call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
 }

@@ -5,7 +5,6 @@ use crate::vault::call::Call;
 use crate::vault::reply::Refusal;
 use crate::vault::settings_store::encode_flag;
 use node_domain::ids::PolicyName;
-use node_domain::operation::PEOPLE_LEVEL;
 use node_domain::state::AuthMount;
 use node_services::authn::jwt_rules::mfa_claims;
 use serde_json::{Map, Value};
@@ -24,7 +23,6 @@ pub(super) fn check_mfa_claims(
         warn_if_needed(vault, call, policies, NO_CLAIMS_REASON);
         return Ok(None);
     }
-    vault.check_level(PEOPLE_LEVEL, "mfa_claims is available")?;
     Ok(Some((AuthMount::MFA_CLAIMS.to_owned(), encode_flag(true))))
 }
 

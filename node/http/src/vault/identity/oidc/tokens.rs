@@ -53,10 +53,7 @@ pub(super) async fn sign(vault: &Vault, call: &Call, name: &str) -> Result<Reply
         .map(|(name, value)| (name.to_owned(), value)),
     );
     let key = settings::transit_key(vault, &role.key, &settings).ok_or_else(|| bad(format!("key {:?} not found", role.key)))?;
-    // Older nodes start a version's verification TTL when the next version is created, so sign with the newest version until all
-    // are upgraded.
-    let is_upgraded = vault.services.view().state.members().level() >= node_domain::operation::MAINTENANCE_LEVEL;
-    let number = if is_upgraded { settings.signing_version(&key, call.now) } else { key.newest() };
+    let number = settings.signing_version(&key, call.now);
     let version = key.encryption_version(number, "signing").map_err(|rejection| bad(rejection.to_string()))?;
     let header = json!({ "alg": settings.algorithm, "kid": discovery::key_id(version) });
     let text = format!("{}.{}", jwk::base64url(header.to_string()), jwk::base64url(Value::Object(claims).to_string()));

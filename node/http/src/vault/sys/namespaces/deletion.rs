@@ -12,7 +12,6 @@ use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{VAULT_ENV, encode_flag, entry};
 use crate::vault::{Vault, auth, client, database, kv, mounts, pki, quotas, ssh, transit};
 use futures::FutureExt as _;
-use node_domain::operation::{ACL_LEVEL, LIFECYCLE_LEVEL};
 use node_domain::secret::VersionState;
 use node_domain::token::Token;
 use proto::v1;
@@ -29,18 +28,15 @@ pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Rep
     let environment = namespace.environment.as_str();
     vault.authorize(call, "environments", "", environment).await?;
     check_deletable(namespace)?;
-    vault.check_level(ACL_LEVEL, "namespaces can be deleted")?;
     let root_call = &call.with_namespace(None);
     purge(vault, root_call, environment).await?;
     namespace.store(call, entry([(DELETED, encode_flag(true))])).await?;
     // Requests that were under way may have written more.
     purge(vault, root_call, environment).await?;
-    if vault.services.view().state.members().level() >= LIFECYCLE_LEVEL {
-        let request = v1::DeleteEnvironmentRequest { name: environment.to_owned() };
-        // Native objects, such as pipelines, may still need the environment. The namespace is gone either way.
-        if let Err(status) = client!(root_call.requester(), environments_client::EnvironmentsClient).delete(request).await {
-            call.warn(format!("its environment remains until `holdfast env delete {environment}`: {}", status.message()));
-        }
+    let request = v1::DeleteEnvironmentRequest { name: environment.to_owned() };
+    // Native objects, such as pipelines, may still need the environment. The namespace is gone either way.
+    if let Err(status) = client!(root_call.requester(), environments_client::EnvironmentsClient).delete(request).await {
+        call.warn(format!("its environment remains until `holdfast env delete {environment}`: {}", status.message()));
     }
     Ok(Reply::NoContent)
 }

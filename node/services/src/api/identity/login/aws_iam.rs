@@ -48,7 +48,7 @@ impl LoginService {
         loop {
             tries -= 1;
             let (command, client_error, identity) = match self.check_aws_iam(&login, issuer_name, &caller, token.hash).await {
-                Ok((CheckedLogin { command, client_error, .. }, identity)) => (Ok(command), client_error, identity),
+                Ok((CheckedLogin { command, client_error }, identity)) => (Ok(command), client_error, identity),
                 Err(unchecked) => (Err(unchecked.into_rejection()?), None, None),
             };
             // STS may have used up the call's deadline, so the login is submitted with a fresh one.
@@ -120,5 +120,5 @@ fn reject_unidentified(state: &State, issuer: IdentityName, failure: Failure) ->
 
 fn reject(state: &State, issuer: IdentityName, cause: LoginFailure, why: &str, client_error: Option<Refused>) -> CheckedLogin {
     let version = state.identity().issuer(&issuer).map_or(0, |stored| stored.version);
-    CheckedLogin::refused(state, LoginCommand::JwtRefused { issuer, version, cause }, why, client_error)
+    CheckedLogin::refused(LoginCommand::JwtRefused { issuer, version, cause }, why, client_error)
 }

@@ -1,24 +1,11 @@
-//! Reads a user's groups from their claims. Below feature level `PEOPLE_LEVEL`, this module also syncs their external groups,
-//! with a separate command after the login.
+//! Reads a user's groups from their claims.
 
 use crate::authn::jwt::{JwtError, claim};
-use crate::request::ServiceContext;
-use node_core::status::Refused;
-use node_domain::areas::AreaSystemCommand;
-use node_domain::areas::entities::{EntitiesSystemCommand, EntityId, GroupSync};
-use node_domain::command::SystemCommand;
-use node_domain::identity::{Issuer, LoginFailure, ProviderAssertion};
-use node_domain::ids::{Accessor, PrincipalName};
+use node_domain::State;
+use node_domain::identity::{Issuer, LoginFailure};
 use node_domain::limits::{ENTITY_NAME_BYTES_MAX, LOGIN_GROUPS_MAX};
-use node_domain::operation::ACL_LEVEL;
-use node_domain::{Command, Rejection, State};
-use proto::v1;
 use serde_json::{Map, Value};
-use std::time::Duration;
-use uuid::Uuid;
 
-/// How long the cluster may take to record the new memberships.
-const TIMEOUT: Duration = Duration::from_secs(10);
 const OVERAGE: &str = "was replaced by a link because the user is in too many groups (Entra ID's group overage): have the provider \
                        send only the groups that are assigned to the application";
 
@@ -55,55 +42,6 @@ fn parse(value: Option<&Value>) -> Result<Vec<String>, &'static str> {
         return Err("lists too many groups");
     }
     items.iter().map(|item| item.as_str().map(str::to_owned).ok_or("must be a string or a list of strings")).collect()
-}
-
-impl ServiceContext {
-    /// Updates the external groups after a login whose command could not carry the provider's statement.
-    pub(super) async fn apply_pending(
-        &self,
-        login: &v1::LoginResponse,
-        pending: Option<ProviderAssertion>,
-    ) -> Result<(), Refused> {
-        let (Some(token), Some(statement)) = (&login.details, pending) else { return Ok(()) };
-        self.sync_groups(token, statement.alias_name, statement.attributes.groups).await
-    }
-
-    /// Makes the user of a new token a member of exactly those external groups of their provider whose aliases are in `groups`.
-    ///
-    /// # Errors
-    /// If that cannot be recorded. The token must not be returned then, because it may have the policies of a group that the user has left.
-    pub async fn sync_groups(
-        &self,
-        token: &v1::Token,
-        alias_name: Option<String>,
-        mut groups: Option<Vec<String>>,
-    ) -> Result<(), Refused> {
-        let view = self.view();
-        if view.state.members().level() < ACL_LEVEL || !view.state.areas().entities.has_group_aliases() {
-            return Ok(());
-        }
-        if let Some(groups) = &mut groups {
-            // No alias has a longer name.
-            groups.retain(|name| name.len() <= ENTITY_NAME_BYTES_MAX);
-            if groups.len() > LOGIN_GROUPS_MAX {
-                return Err(Rejection::Limit(format!("this user is in more than {LOGIN_GROUPS_MAX} groups")).into());
-            }
-        }
-        let sync = GroupSync {
-            principal: PrincipalName::parse(&token.principal).map_err(Rejection::from)?,
-            token: Accessor::parse(&token.accessor).map_err(Rejection::from)?,
-            alias_name,
-            groups,
-            ids: [(); 2].map(|()| EntityId(Uuid::new_v4().into_bytes())),
-        };
-        if view.state.plan_group_sync(&sync).is_ok_and(|changes| changes.is_empty()) {
-            return Ok(());
-        }
-        let command =
-            Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::SyncGroups(sync)))));
-        let (decided, _) = self.submit_system("login", command, TIMEOUT).await?;
-        Ok(decided.answer.map(drop)?)
-    }
 }
 
 #[cfg(test)]

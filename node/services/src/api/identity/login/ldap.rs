@@ -12,7 +12,7 @@ use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::identity::{Attributes, Issuer, IssuerKeys, JwtLogin, LdapLogin, LoginCommand, LoginFailure, ProviderAssertion};
 use node_domain::ids::IdentityName;
-use node_domain::operation::{Operation, RECOVERY_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::policy::vault_settings::{NO_DEFAULT_POLICY, TOKEN_USES};
 use node_domain::state::AuthMount;
 use node_domain::vault_paths::to_holdfast;
@@ -60,8 +60,6 @@ pub struct LdapOutcome {
     pub name: String,
     /// Whether the directory lists the user in a group.
     pub has_groups: bool,
-    /// The user's attributes and groups from the directory, if the feature level is too low for the login command to carry them.
-    pub pending: Option<ProviderAssertion>,
 }
 
 /// The account that the directory returned.
@@ -79,9 +77,9 @@ impl LoginService {
         let mut tries = ATTEMPTS_MAX;
         loop {
             tries -= 1;
-            let (command, pending, client_error, account) = match self.0.check_ldap(&request, &caller, &token).await {
-                Ok((CheckedLogin { command, pending, client_error }, account)) => (Ok(command), pending, client_error, account),
-                Err(unchecked) => (Err(unchecked.into_rejection()?), None, None, LdapAccount::default()),
+            let (command, client_error, account) = match self.0.check_ldap(&request, &caller, &token).await {
+                Ok((CheckedLogin { command, client_error }, account)) => (Ok(command), client_error, account),
+                Err(unchecked) => (Err(unchecked.into_rejection()?), None, LdapAccount::default()),
             };
             // The directory may have used up the call's deadline, for example if its first server is down, so the login is
             // submitted with a fresh one.
@@ -92,7 +90,7 @@ impl LoginService {
                     return Err(client_error.unwrap_or_else(|| rejection.into()));
                 }
                 outcome => {
-                    return Ok(LdapOutcome { login: outcome?, name: account.name, has_groups: account.has_groups, pending });
+                    return Ok(LdapOutcome { login: outcome?, name: account.name, has_groups: account.has_groups });
                 }
             }
         }
@@ -113,7 +111,10 @@ impl ServiceContext {
         let version = existing.map_or(0, |existing| existing.version);
         let (custom, settings) = self.read_setting(&view, &request.settings).await?.unwrap_or_default();
         let case_sensitive = custom.contains_key(CASE_SENSITIVE);
-        let refused = |cause| refusal_command(&view, &issuer, version, normalize_name(request.subject(), case_sensitive), cause);
+        let refused = |cause| {
+            let name = normalize_name(request.subject(), case_sensitive);
+            LoginCommand::DirectoryRefused { issuer: issuer.clone(), version, cause, name }
+        };
         let settings: Map<String, Value> =
             settings.get("text").and_then(|text| serde_json::from_str(text).ok()).unwrap_or_default();
         if !is_trusted(existing, &request.mount, &settings, custom.get(AuthMount::TRUST)) {
@@ -149,11 +150,11 @@ impl ServiceContext {
                     local_groups,
                     ..build_statement(person, groups, username_as_alias)
                 };
-                (CheckedLogin::accepted(&view.state, LoginCommand::Directory(Box::new(login)), statement), account)
+                (CheckedLogin::accepted(LoginCommand::Directory(Box::new(login)), statement), account)
             }
             Ok(None) => {
                 let cause = "the directory has no single user of this name, or the password is wrong";
-                (CheckedLogin::refused(&view.state, refused(LoginFailure::Secret), cause, None), LdapAccount::default())
+                (CheckedLogin::refused(refused(LoginFailure::Secret), cause, None), LdapAccount::default())
             }
             Err(fault) => {
                 tracing::warn!(%issuer, %fault, "an LDAP login could not be checked with the server");
@@ -162,7 +163,7 @@ impl ServiceContext {
                 }
                 let client_error = Refused::unavailable("the LDAP server is not reachable: try again");
                 (
-                    CheckedLogin::refused(&view.state, refused(LoginFailure::Keys), &fault.to_string(), Some(client_error)),
+                    CheckedLogin::refused(refused(LoginFailure::Keys), &fault.to_string(), Some(client_error)),
                     LdapAccount::default(),
                 )
             }
@@ -188,14 +189,6 @@ fn is_trusted(issuer: Option<&Issuer>, mount: &str, settings: &Map<String, Value
     // A configuration that was overwritten as a secret would change who logs in, unseen by the two-person rule.
     let has_other_url = issuer.is_some_and(|issuer| settings.get("url").and_then(Value::as_str) != Some(issuer.url.as_str()));
     stored_digest.is_none_or(|stored| !has_other_url && *stored == trust_digest::digest(settings))
-}
-
-/// The command that records a failed login, with the account's `name` if the feature level allows it.
-fn refusal_command(view: &View, issuer: &IdentityName, version: u64, name: String, cause: LoginFailure) -> LoginCommand {
-    if view.state.members().level() < RECOVERY_LEVEL {
-        return LoginCommand::JwtRefused { issuer: issuer.clone(), version, cause };
-    }
-    LoginCommand::DirectoryRefused { issuer: issuer.clone(), version, cause, name }
 }
 
 /// `is_alias_username` is the mount's `username_as_alias`.

@@ -65,13 +65,13 @@ impl LoginService {
         let mut tries = ATTEMPTS_MAX;
         loop {
             tries -= 1;
-            let (command, pending, client_error, claims) = match &exchange {
+            let (command, client_error, claims) = match &exchange {
                 Ok(exchange) => {
-                    let (CheckedLogin { command, pending, client_error }, claims) =
+                    let (CheckedLogin { command, client_error }, claims) =
                         self.check_oidc(&request, exchange, token.hash, caller.waiter()).await;
-                    (Ok(command), pending, client_error, claims)
+                    (Ok(command), client_error, claims)
                 }
-                Err(rejection) => (Err(rejection.clone()), None, None, Map::new()),
+                Err(rejection) => (Err(rejection.clone()), None, Map::new()),
             };
             // The provider may have used up the call's deadline, so the login is submitted with a fresh one.
             match self.log_in(&caller.follow_up(), &request, command, &token).await? {
@@ -83,7 +83,6 @@ impl LoginService {
                 outcome => {
                     let login = outcome?;
                     self.0.authn.oidc.record_success(caller.meta.address);
-                    self.0.apply_pending(&login, pending).await?;
                     return Ok(OidcOutcome { login, claims });
                 }
             }
@@ -105,7 +104,7 @@ impl LoginService {
         let version = issuer.map_or(0, |issuer| issuer.version);
         let refused = |cause, why: &str, client_error| {
             let login = LoginCommand::JwtRefused { issuer: name.clone(), version, cause };
-            (CheckedLogin::refused(&view.state, login, why, Some(client_error)), Map::new())
+            (CheckedLogin::refused(login, why, Some(client_error)), Map::new())
         };
         let unreachable = |why| {
             refused(
@@ -126,7 +125,7 @@ impl LoginService {
         match verified {
             Ok((jwt::VerifiedJwt { subject, id, expires }, statement, claims)) => {
                 let login = LoginCommand::Jwt(JwtLogin { issuer: name.clone(), version, subject, id, expires, token });
-                (CheckedLogin::accepted(&view.state, login, statement), claims)
+                (CheckedLogin::accepted(login, statement), claims)
             }
             Err(VerifyError::Invalid((cause, why))) => {
                 tracing::info!(issuer = %name, why, "an OIDC browser login was rejected");

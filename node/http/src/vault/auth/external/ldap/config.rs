@@ -162,7 +162,6 @@ pub(super) async fn write(ldap: &LdapMount<'_>) -> Result<Reply, Refusal> {
     require_root_namespace(call)?;
     let prefix = ldap.role_prefix();
     vault.authorize(call, "identities", "", prefix.trim_end_matches('.')).await?;
-    ldap.check_level()?;
     // Grant only the requested policies, or those already active. An earlier writer may have stored others without permission to
     // grant them.
     let base_role = ldap.stored_role(&format!("{}/{ALL_USERS_ROLE}", mount.path));
