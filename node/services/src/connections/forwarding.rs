@@ -143,7 +143,6 @@ impl Node {
             // Nothing was sent, so handle the request here. This node's response lets a client with several addresses retry at
             // the right one.
             Err(_) if route == Route::Leader => Ok(None),
-            Err(status) if status.code() == tonic::Code::Unimplemented && route != Route::Named(id) => Ok(None),
             Err(status) => Err(status),
         }
     }

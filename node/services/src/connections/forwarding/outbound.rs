@@ -9,7 +9,6 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use node_core::engine::SubmitError;
 use node_core::status::Refused;
 use raft::transport::grpc::{CHALLENGE_BYTES, Proof, connect_tcp};
-use rustls::AlertDescription;
 use std::io;
 use std::net::IpAddr;
 use std::time::Duration;
@@ -73,11 +72,6 @@ impl Link {
 pub(super) fn connect_error(own: u64, target: u64, error: &io::Error) -> Status {
     tracing::debug!(node = target, %error, "could not forward a request");
     let why = match error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>()) {
-        Some(rustls::Error::AlertReceived(AlertDescription::NoApplicationProtocol)) => {
-            return Status::unimplemented(format!(
-                "node {target} runs an older release, which is reachable only at its own address"
-            ));
-        }
         Some(_) => "the TLS handshake failed; check its certificates and its setting advertise.client".to_owned(),
         None if error.kind() == io::ErrorKind::ConnectionRefused => "nothing listens there".to_owned(),
         None => error.to_string(),
