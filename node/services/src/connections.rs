@@ -11,7 +11,6 @@ pub(crate) mod evictable_stream;
 pub mod file_limit;
 pub mod forwarding;
 mod not_sent;
-mod other_address;
 mod plaintext;
 pub mod proxy_protocol;
 mod request_body;

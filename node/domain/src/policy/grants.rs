@@ -10,7 +10,6 @@ use super::view::PolicyView;
 use crate::ids::{EnvironmentName, PolicyName};
 use crate::limits;
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::{Arc, OnceLock};
 
 /// A compiled native rule takes about as much memory as this many compiled Vault rules.
@@ -89,12 +88,6 @@ impl Grants {
     /// Whether a rule has a condition on the token's age.
     pub(crate) fn limits_age(&self) -> bool {
         self.limits_age
-    }
-
-    /// Whether an allow rule is limited to networks that do not contain `address`.
-    #[must_use]
-    pub fn has_rule_for_other_address(&self, address: IpAddr) -> bool {
-        self.find_rule(|rule| !rule.deny && !crate::token::is_within(&rule.conditions.addresses, Some(address))).is_some()
     }
 
     /// Whether this native or Vault policy is among them.

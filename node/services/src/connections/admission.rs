@@ -4,7 +4,7 @@ use super::chunks::split_response;
 use super::not_sent::mark_refusal;
 use super::request_body::{BodyKind, BodyReader, ReadOutcome, error_body};
 use super::response_body::{GuardedBody, evicted_error};
-use super::{ClientState, ConnectionInfo, other_address};
+use super::{ClientState, ConnectionInfo};
 use crate::request::grpc::PROXY_CALL_PATH;
 use crate::request::{ServiceContext, TokenStatus};
 use futures::FutureExt;
@@ -183,13 +183,7 @@ where
         if auth.is_valid {
             request.extensions_mut().insert(auth);
             client.mark_authenticated();
-            let is_marked = request.headers().contains_key(proto::OTHER_ADDRESS_METADATA)
-                && self.shared.services.as_ref().is_some_and(|services| other_address::has_rule(services, auth, address));
-            let response = self.inner.call(request).map(finish);
-            if is_marked {
-                return Either::Right(Box::pin(response.map(|result| result.map(other_address::mark))));
-            }
-            return Either::Left(response);
+            return Either::Left(self.inner.call(request).map(finish));
         }
         let path = request.uri().path();
         let is_expensive = EXPENSIVE_PATHS.iter().any(|prefix| path.starts_with(prefix));
