@@ -1,6 +1,5 @@
 //! Maps rejections and internal errors to gRPC statuses, and those to HTTP.
 
-mod case;
 mod hint;
 mod problem;
 mod refused;
@@ -32,8 +31,6 @@ pub const RETRY_AFTER: &str = "retry-after-ms";
 /// The metadata key for the machine-readable kind of a rejection.
 pub const REASON: &str = "holdfast-reason";
 
-/// The metadata key for the cause as command lines up to 0.5.0 know it.
-const CASE: &str = "holdfast-case";
 /// The metadata key that makes clients behind a load balancer reconnect, to reach another node.
 const TRY_OTHER_NODE: &str = "holdfast-elsewhere";
 const REPLAY_HINT: &str = "an earlier attempt was refused, and that is final: use a new request id or Idempotency-Key";
@@ -69,7 +66,6 @@ impl From<Refused> for Status {
         let fields = reason.as_ref().map(Reason::fields).filter(|fields| !fields.is_empty());
         insert(&mut metadata, FIELDS_METADATA, fields.map(fields_to_header));
         insert(&mut metadata, HINT, hint);
-        insert(&mut metadata, CASE, case::of(refused.rejection(), reason.as_ref()));
         insert(&mut metadata, RETRY_AFTER, refused.rejection().and_then(Rejection::retry_ms).map(|ms| ms.to_string()));
         Status::with_metadata(code, refused.to_string(), metadata)
     }
@@ -134,12 +130,11 @@ mod tests {
         let conflict = Reason::SecretVersion { path: "db/a".into(), found: 2, expected: 1 };
         let status = Status::from(Refused::from(Rejection::from(conflict.clone())));
         assert_eq!(reason_of(&status), Some(conflict));
-        let sent = [CODE_METADATA, REASON, CASE].map(|key| metadata_str(&status, key).unwrap());
-        assert_eq!(sent, ["secret-version", "conflict", "secret-version"]);
+        let sent = [CODE_METADATA, REASON].map(|key| metadata_str(&status, key).unwrap());
+        assert_eq!(sent, ["secret-version", "conflict"]);
 
         let missing = Status::from(Refused::from(Rejection::missing(ObjectKind::ChangeRequest, 7)));
         assert_eq!(reason_of(&missing), Some(Reason::Missing { kind: ObjectKind::ChangeRequest, name: "7".into() }));
-        assert_eq!(metadata_str(&missing, CASE), Some("missing-change-request"));
     }
 
     #[test]

@@ -95,7 +95,6 @@ impl Passwords {
     }
 }
 
-/// `proto_client::names_overload` looks for these words.
 fn busy(Busy: Busy) -> Rejection {
     Reason::PasswordOverload { retry_ms: RETRY_MS }.into()
 }
