@@ -145,12 +145,7 @@ impl Group {
         actors.sort_by(|left, right| left.actor.cmp(&right.actor));
         let name = Operation::from_number(operation).map_or("unknown", Operation::word);
         v1::RecordGroup {
-            // The CLI of 0.5.0 copies this into a report, and its verifier rejects a name that it does not know.
-            operation: if operation > proto::NEWEST_OPERATION_OF_0_5 {
-                format!("operation {operation}")
-            } else {
-                name.to_owned()
-            },
+            operation: name.to_owned(),
             operation_name: name.to_owned(),
             operation_number: operation.into(),
             outcome: outcome.word().to_owned(),
