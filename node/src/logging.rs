@@ -1,6 +1,5 @@
 //! Structured logging to standard error, as text or JSON. Log lines never contain secrets.
 
-mod moved;
 mod queue;
 
 use node_core::config::{LogConfig, LogFormat, check_level};
@@ -182,13 +181,13 @@ fn directives(level: &str) -> String {
 fn expand_targets(level: &str) -> String {
     let mut directives: Vec<String> = level.split(',').map(str::to_owned).collect();
     for part in level.split(',').filter_map(|word| word.strip_prefix("node::")) {
-        if part.starts_with("http") || part.starts_with("doors") {
+        if part.starts_with("http") {
             directives.push(format!("node_{part}"));
         } else {
             directives.extend(["core", "services", "areas"].map(|name| format!("node_{name}::{part}")));
         }
     }
-    moved::with_current_paths(directives).join(",")
+    directives.join(",")
 }
 
 #[cfg(test)]
@@ -221,42 +220,7 @@ mod tests {
         };
         assert_eq!(enabled_targets("warn,node=debug"), [true; 3]);
         assert_eq!(enabled_targets("warn,node::engine=debug"), [true, false, false]);
-        assert_eq!(enabled_targets("warn,node::api=debug,node::doors::vault"), [false, true, true]);
-    }
-
-    #[test]
-    fn a_released_filter_still_covers_a_module_that_has_moved() {
-        use tracing_subscriber::layer::SubscriberExt;
-        let enabled = |level| {
-            tracing::subscriber::with_default(tracing_subscriber::registry().with(parse_filter(level).unwrap()), || {
-                [
-                    tracing::enabled!(target: "node_services::tasks::alerts", Level::DEBUG),
-                    tracing::enabled!(target: "node_services::request::refusals", Level::DEBUG),
-                    tracing::enabled!(target: "node_areas::ssh::tasks", Level::DEBUG),
-                ]
-            })
-        };
-        assert_eq!(enabled("warn,node_services=debug"), [true; 3]);
-        assert_eq!(enabled("warn,node::managers=debug"), [true, false, true]);
-        assert_eq!(enabled("warn,node_services::managers::alerts=debug,node::api=debug"), [true, true, false]);
-        assert_eq!(enabled("warn,node::managers::ssh=warn,node_services=debug"), [true, true, false]);
-    }
-
-    #[test]
-    fn a_released_filter_still_covers_a_module_that_was_renamed() {
-        use tracing_subscriber::layer::SubscriberExt;
-        let enabled = |level| {
-            tracing::subscriber::with_default(tracing_subscriber::registry().with(parse_filter(level).unwrap()), || {
-                [
-                    tracing::enabled!(target: "node_http::vault::auth::external::oidc", Level::DEBUG),
-                    tracing::enabled!(target: "node_core::seal::store", Level::DEBUG),
-                    tracing::enabled!(target: "node_services::periodic", Level::DEBUG),
-                ]
-            })
-        };
-        assert_eq!(enabled("warn,node::doors::vault::auth::elsewhere=debug"), [true, false, false]);
-        assert_eq!(enabled("warn,node::http=debug,node::managers::tending=debug"), [true, false, true]);
-        assert_eq!(enabled("warn,node_doors::vault=warn,node_doors=debug,node::seal::custody=debug"), [false, true, false]);
+        assert_eq!(enabled_targets("warn,node::api=debug,node::http::vault"), [false, true, true]);
     }
 
     #[test]

@@ -1,8 +1,5 @@
 //! A node's configuration: its settings, the node plan of a kit, its identity file and its list of members.
 
-#[path = "../../../../node/src/logging/moved.rs"]
-mod moved;
-
 use crate::input::{Input, part, text};
 use node::config::Config;
 use node::kit::NodePlan;
@@ -37,7 +34,6 @@ pub(super) fn settings(bytes: &[u8]) {
     let path = HOME.with_borrow(|home| home.as_ref().expect("`prepare` created the directory").path().join("holdfast.toml"));
     std::fs::write(&path, input.0).expect("the file can be written");
     let Ok(config) = Config::load(&path, variables, &flags) else { return };
-    drop(moved::with_current_paths(config.log.level.split(',').take(16).map(str::to_owned).collect()));
     drop(config.common());
     std::fs::write(&path, config.to_toml()).expect("the file can be written");
     let reparsed = Config::load(&path, std::iter::empty(), &[]).expect("the written settings can be loaded");
