@@ -67,7 +67,7 @@ fn incident_item(state: &State, access: &AccessContext<'_>, incident: &Incident)
     let mut grants: Vec<String> = rules::for_request(state, request).into_iter().map(|rule| rule.text).collect();
     if grants.len() > GRANTS_MAX {
         let omitted = grants.split_off(GRANTS_MAX).len();
-        grants.push(format!("and {omitted} more: see `holdfast break-glass show {}`", request.id));
+        grants.push(format!("and {omitted} more: see `holdfast break-glass get {}`", request.id));
     }
     Some(v1::ApprovalItem {
         kind: kind.to_string(),

@@ -21,7 +21,7 @@ impl RootKeysInUse {
             RootKeysInUse::Known { newest, .. } if version >= *newest => Some("the newest backup needs it".to_owned()),
             RootKeysInUse::Known { named, .. } => {
                 let (_, name) = named.iter().find(|(needed, _)| *needed == version)?;
-                Some(format!("the named snapshot {name} needs it (holdfast snapshot unname {name})"))
+                Some(format!("the named snapshot {name} needs it (holdfast snapshot unpin {name})"))
             }
             RootKeysInUse::Unknown(why) => Some(format!("the backups may need it ({why})")),
         }

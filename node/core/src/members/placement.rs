@@ -90,7 +90,7 @@ pub fn check_replacement(
 pub fn check_promotion(members: &[MemberState], status: &ReplicaStatus, node: u64, within: Duration) -> Result<(), String> {
     let is_learner = members.iter().any(|member| member.id == node && !member.voter);
     if is_learner && !is_responsive(status, node, within) {
-        return Err(format!("node {node} is not reachable: start it and promote it when it has caught up, or use --even-so"));
+        return Err(format!("node {node} is not reachable: start it and promote it when it has caught up, or use --force"));
     }
     Ok(())
 }

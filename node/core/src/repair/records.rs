@@ -384,7 +384,7 @@ pub fn check_replicated(spans: &[(u64, SpanResponse)], leaving: u64, is_start: i
         (None, Some((first, _))) => {
             return Err(format!(
                 "node {leaving} does not answer, and no other member stores the audit records before {first}: bring it back \
-                 until another has fetched them (holdfast cluster remove --even-so continues without them)"
+                 until another has fetched them (holdfast cluster remove --force continues without them)"
             ));
         }
     };
@@ -397,7 +397,7 @@ pub fn check_replicated(spans: &[(u64, SpanResponse)], leaving: u64, is_start: i
         if !gap.is_empty() {
             return Err(format!(
                 "only node {leaving} stores audit records {} to {}: wait until another member has fetched them (holdfast \
-                 cluster remove --even-so continues without them)",
+                 cluster remove --force continues without them)",
                 gap.start,
                 gap.end - 1
             ));

@@ -164,6 +164,8 @@ fn check_plan(plan: Result<RestorePlan, String>, set: &BackupSet, at: RestorePoi
     match restorable.revision {
         _ if at != RestorePoint::Newest || restorable.problem.is_none() => plan,
         0 => Err(restorable.to_string()),
-        revision => Err(format!("{restorable}. To restore without the later records, add --at-revision {revision}")),
+        revision => Err(format!(
+            "{restorable}. To restore without the later records, add --at-revision {revision} (with holdfast: --at-seq {revision})"
+        )),
     }
 }

@@ -40,7 +40,7 @@ fn missing_rule(access: &Access) -> String {
     };
     let capabilities = if access.capability == "write" { "create,update" } else { &access.capability };
     let rule = format!("{environment}:{path}:{capabilities}");
-    format!("ask for a policy that allows '{rule}'; `holdfast token lookup` shows this token's policies")
+    format!("ask for a policy that allows '{rule}'; `holdfast token get` shows this token's policies")
 }
 
 /// Names the cause of a denial in an environment that does not exist. Every token may list environments, so this reveals nothing.

@@ -138,11 +138,11 @@ impl ClusterService {
         if !force && self.health.standbys().ids().contains(&node) {
             return Err(Refused::failed_precondition(format!(
                 "node {node} is a standby, and its vote would make the quorum depend on its region: move all votes with \
-                 `holdfast cluster standby switch`, or use --even-so"
+                 `holdfast cluster standby switch`, or use --force"
             )));
         }
         if !force && let Some((why, better)) = placement::better_candidate(&self.health.standbys().primary_members(), node) {
-            return Err(Refused::failed_precondition(format!("{why}: promote node {better} instead, or use --even-so")));
+            return Err(Refused::failed_precondition(format!("{why}: promote node {better} instead, or use --force")));
         }
         if !force && self.is_leader() {
             self.check_responsive(|members, status, since| placement::check_promotion(members, status, node, since)).await?;

@@ -179,7 +179,7 @@ fn long_lived_secret_ids(state: &State, holder: &Holder<'_>, now: Stamp) -> Vec<
             secret.accessor,
             lifetime(secret.expires, now)
         );
-        let fix = format!("holdfast machine revoke-secret-id {} {}", machine.name, secret.accessor);
+        let fix = format!("holdfast machine secret-id revoke {} {}", machine.name, secret.accessor);
         Finding::new(Kind::LongLivedSecretId, severity, machine.name.as_str(), detail, fix).needs(REPLACEMENT)
     });
     findings.collect()

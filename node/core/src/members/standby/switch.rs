@@ -153,7 +153,7 @@ fn check_choice(voters: &BTreeSet<u64>, standbys: &BTreeSet<u64>, voters_min: us
     }
     if voters.len() < voters_min {
         return Err(Refused::failed_precondition(format!(
-            "the number of voters would drop from {voters_min} to {}: name more standbys, or use --even-so",
+            "the number of voters would drop from {voters_min} to {}: name more standbys, or use --force",
             voters.len()
         )));
     }

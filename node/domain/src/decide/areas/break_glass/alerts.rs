@@ -26,7 +26,7 @@ pub(super) fn approval_alert(state: &State, request: &AccessRequest, step: &str,
     let AccessRequest { id, requester, profile, reason, .. } = request;
     let text = format!(
         "{requester} requests emergency access with profile {} for {}. Approvals missing: {missing}. Run `holdfast break-glass \
-         approve {id}` or `holdfast break-glass deny {id}`. Reason: {reason}",
+         approve {id}` or `holdfast break-glass reject {id}`. Reason: {reason}",
         profile.name,
         single_unit(request.ttl_ms)
     );

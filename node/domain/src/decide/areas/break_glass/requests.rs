@@ -149,7 +149,7 @@ fn check_no_open_request(ctx: &RequestContext<'_>, profile: &IdentityName, kind:
     Err(Rejection::Conflict {
         path: format!("your break-glass request {id} for profile {profile}"),
         found: "still open".to_owned(),
-        expected: format!("activated or withdrawn first (`holdfast break-glass withdraw {id}`)"),
+        expected: format!("activated or withdrawn first (`holdfast break-glass cancel {id}`)"),
     })
 }
 

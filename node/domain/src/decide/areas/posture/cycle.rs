@@ -142,7 +142,7 @@ fn act(state: &State, mut cycle: Cycle) -> (Cycle, Vec<Event>) {
     }
     if let Some((severity, text)) = escalation(&cycle) {
         let message =
-            with_manual(&format!("PDCA cycle {id}: {text}. See `holdfast pdca show {id}`"), "operate/pdca.md#escalation");
+            with_manual(&format!("PDCA cycle {id}: {text}. See `holdfast remediation get {id}`"), "operate/pdca.md#escalation");
         events.extend(alert(state, AlertKind::Pdca, severity, &format!("cycle {id}"), message));
         cycle.escalation = text;
     }
