@@ -15,8 +15,7 @@ mod policies;
 mod read_back;
 mod roles;
 mod sso_setup;
-#[cfg(debug_assertions)]
-mod translated_policies;
+mod unconfirmed_policies;
 
 use super::curl::{Response, curl};
 use super::start_node;

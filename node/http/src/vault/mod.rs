@@ -31,6 +31,7 @@ mod quotas;
 mod reply;
 mod settings_store;
 mod ssh;
+mod stored;
 mod sys;
 mod times;
 mod transit;
@@ -64,7 +65,6 @@ use reply::{Denial, Refusal, Reply};
 use std::sync::Arc;
 use std::time::Duration;
 use sys::shares::Attempts;
-use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// For the fuzz target: the number of path patterns in the text of an ACL policy, if it parses.
@@ -88,9 +88,6 @@ pub struct Vault {
     completion: Completion,
     counters: Arc<quotas::Counters>,
     parsed_quotas: Arc<quotas::QuotaCache>,
-    /// Held while this node reads, translates and writes a policy, so that concurrent requests on this node cannot change the
-    /// policy in between.
-    policy_lock: Arc<Mutex<()>>,
     /// When the node was unsealed.
     unsealed_at: Instant,
     /// Whether unauthenticated clients may start a rekey or the generation of a root token.
@@ -105,7 +102,7 @@ impl Vault {
         allows_unauthenticated_rekey: bool,
     ) -> Vault {
         services.authn.set_own_keys(identity::key_set);
-        let (attempts, counters, parsed_quotas, policy_lock) = Default::default();
+        let (attempts, counters, parsed_quotas) = Default::default();
         let completion = Completion::new(services.gate.clone());
         Vault {
             in_process,
@@ -115,7 +112,6 @@ impl Vault {
             completion,
             counters,
             parsed_quotas,
-            policy_lock,
             unsealed_at: Instant::now(),
             allows_unauthenticated_rekey,
         }

@@ -145,13 +145,6 @@ impl Vault {
         found
     }
 
-    /// Returns when an entry of this kind was last created, changed or deleted.
-    pub(super) fn last_changed(&self, kind: &str) -> Option<Stamp> {
-        let env = self.environment(VAULT_ENV)?;
-        let folder = Folder::parse(kind).ok()?;
-        env.under(&folder, "").map(|secret| secret.updated).max()
-    }
-
     /// Creates or replaces an entry. `text` is stored as the secret's value, so it may be long.
     pub(super) async fn put_entry(&self, call: &Call, kind: &str, name: &str, entry: Entry, text: &str) -> Result<(), Refusal> {
         self.put_entry_if(call, kind, name, entry, text, None).await.map(drop)

@@ -1,17 +1,17 @@
 //! What policies become, held against their texts as Vault reads them, and against what the services ask.
 //!
 //! Of every policy that is not refused, these hold: what its text denies at a path, its rules deny, whatever else the same thing is called. What its rules allow at
-//! a path, its text allows there, or the answer to the write tells it.
+//! a path, its text allows there, or implies through a broader native capability.
 //!
 //! Left out are paths of the system, rights to list that come along, and what rights other than to read reach among keys.
 
+use super::tests::parse;
 use super::*;
 use node_domain::areas::{pki, ssh, transit};
 use node_domain::ids::{EnvironmentName, PkiName, PolicyName, SecretPath, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::{Capability, ConditionContext, Grants, Policy, Verdict};
 use node_services::api::policy_rules;
-use std::cell::OnceCell;
 use std::cmp::Reverse;
 use std::sync::Arc;
 
@@ -139,7 +139,6 @@ fn rank(pattern: &str) -> (bool, usize, bool, Reverse<usize>, usize, &str) {
 /// Something that is asked at paths that begin so, and what it takes on the same name in a folder.
 struct Row {
     start: String,
-    operation: &'static str,
     word: &'static str,
     needs: &'static str,
     mount: Mount,
@@ -154,7 +153,7 @@ fn rows<'a>(mounts: impl Iterator<Item = &'a Mount>) -> Vec<Row> {
             for &(needs, asked) in table {
                 rows.extend(asked.iter().map(|&(operation, word)| {
                     let start = format!("{}{operation}", part.path);
-                    Row { start, operation, word, needs, mount: part.clone() }
+                    Row { start, word, needs, mount: part.clone() }
                 }));
             }
         }
@@ -201,7 +200,6 @@ struct Trial {
     is_of_cluster: bool,
     own: Vec<Row>,
     grants: Grants,
-    warnings: OnceCell<Vec<String>>,
 }
 
 const CIRCUMSTANCES: ConditionContext =
@@ -212,6 +210,10 @@ impl Trial {
         let is_of_cluster = dice.below(4) > 0;
         let mut mounts = random_mounts(dice, is_of_cluster);
         let text = Text::random(dice, &rows(by_all_names(&mounts, is_of_cluster, Some("later")).iter()));
+        // No native pattern is equivalent: the name `.` is encoded, but `.x` is not.
+        if text.lines.keys().any(|pattern| pattern.rsplit('/').next() == Some(".*")) {
+            return None;
+        }
         let lines = parse(&text.written).ok()?;
         if is_of_cluster && mentions_databases(&lines) {
             let databases = Mount::for_databases("production");
@@ -226,7 +228,7 @@ impl Trial {
         };
         let own = rows(mounts.values());
         let grants = Grants::compile([Arc::new(policy)]);
-        Some(Trial { text, mounts, is_of_cluster, own, grants, warnings: OnceCell::new() })
+        Some(Trial { text, mounts, is_of_cluster, own, grants })
     }
 
     /// All that can be asked. A denial about `+/…` is about the environments of its day.
@@ -234,10 +236,6 @@ impl Trial {
         let is_about_later = |(pattern, words): Line<'_>| pattern.starts_with("later/") && words.contains("deny");
         let later = self.text.lines.iter().any(is_about_later).then_some("later");
         rows(by_all_names(&self.mounts, self.is_of_cluster, later).iter())
-    }
-
-    fn warnings(&self) -> &[String] {
-        self.warnings.get_or_init(|| warnings(&parse(&self.text.written).unwrap(), &self.mounts, self.is_of_cluster))
     }
 
     fn verdict(&self, row: &Row, right: &str, subject: &str) -> Verdict {
@@ -273,24 +271,11 @@ impl Trial {
             |own: &Row| self.text.says(&format!("{}{name}", own.start)).is_some_and(|(_, words)| words.contains(own.word));
         for right in row.needs.split(',').filter(|right| *right != "list") {
             let by_text = same.iter().any(|own| own.needs.split(',').any(|one| one == right) && is_in_text(own));
-            // Keys and logins are stored among the secrets of an environment. Writing a policy that reads them causes a warning.
+            // Keys and logins are stored among the secrets of an environment.
             let is_reached = row.mount.engine().is_some() && !row.mount.is_user_created();
-            let is_warned = || right != "read" || self.warnings().iter().any(|warning| warning.contains("also reaches"));
-            assert!(by_text || (is_reached && is_warned()), "{right} is allowed at {path}:\n{written}");
-        }
-        if row.mount.is_versioned && !row.needs.contains(',') {
-            let by_text = same.iter().any(|own| (own.operation, own.word) == (row.operation, row.word) && is_in_text(own));
-            assert!(by_text || self.is_warned(row, name, &same), "{} at {path} is not told:\n{written}", row.word);
+            assert!(by_text || is_reached, "{right} is allowed at {path}:\n{written}");
         }
         [true, false]
-    }
-
-    /// Whether writing the policy warns that another permission implies this one.
-    fn is_warned(&self, row: &Row, name: &str, same: &[&Row]) -> bool {
-        let (start, what) = capability_map::implied_warning(row.operation, row.word);
-        let end = format!("\": {what}");
-        let mut warning = self.warnings().iter().filter_map(|warning| warning.strip_prefix('"')?.strip_suffix(end.as_str()));
-        warning.any(|pattern| same.iter().any(|own| fits(pattern, &format!("{}{start}{name}", own.mount.path))))
     }
 
     /// Whoever is denied the list of a folder of secrets is refused it.

@@ -71,22 +71,6 @@ pub(super) const KV_V2: Table = &[
     ("destroy,metadata", &[("metadata/", "delete")]),
 ];
 
-/// Describes a Vault permission that is granted implicitly with others of the same native capability. Returns the operation
-/// prefix to name in the warning, and the message.
-pub(super) fn implied_warning(operation: &str, cap: &str) -> (&'static str, &'static str) {
-    match (operation, cap) {
-        ("metadata/", "read") => ("metadata/", "list permission also reveals when versions were written"),
-        ("metadata/", "list") => ("metadata/", "read permission on this path also allows listing names"),
-        ("metadata/", "delete") => {
-            ("metadata/", "permission to change this path and destroy versions also allows removing secrets")
-        }
-        ("metadata/", "create") => ("metadata/", "permission to change or delete this path also allows creating it"),
-        ("metadata/", _) => ("metadata/", "permission to create or delete this path also allows changing it"),
-        ("destroy/", _) => ("metadata/", "permission to delete this path also allows destroying single versions"),
-        _ => ("data/", "permission to delete also allows undeleting versions"),
-    }
-}
-
 /// Like `KV_V2`, for unversioned secrets.
 pub(super) const KV_V1: Table = &[
     ("read", &[("", "read")]),

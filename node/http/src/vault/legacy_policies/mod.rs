@@ -1,13 +1,8 @@
-//! Translates Vault ACL policies into equivalent native rules.
-//!
-//! The rules are enforced only in clusters below [`ACL_LEVEL`](node_domain::operation::ACL_LEVEL), and for older policies whose
-//! upgrade has not been confirmed. For all others they are a [`summary`].
+//! Maps Vault's paths and capabilities to native ones: the [`permissions`] that a path needs, and a policy's [`summary`].
 //!
 //! In Vault only the most specific pattern applies. In Holdfast all rules apply, and a denial wins. So a pattern that narrows a
-//! wider one becomes a denial, and a policy that needs an exception to a denial is rejected. A native capability can be broader
-//! than a Vault one: listing names reveals when versions were written, and deleting versions allows undeleting them. A
-//! translation never allows reading or writing a value that the policy text does not. [`warnings()`] reports what it grants
-//! beyond the text, and which paths grant nothing.
+//! wider one becomes a denial, and a policy that needs an exception to a denial has no equivalent rules. A native capability can
+//! be broader than a Vault one: listing names reveals when versions were written, and deleting versions allows undeleting them.
 //!
 //! A summary is lossy, and grants no permission. Reports read it, and so do two estimates (`Grants::estimate`): whether a denial
 //! is recorded as a violation, and whether a PDCA cycle spares an unused token as administrative.
@@ -15,22 +10,17 @@
 mod acl_paths;
 #[cfg(test)]
 mod agreement_tests;
-mod broad_grants;
 mod capability_map;
 mod namespaces;
 mod patterns;
 mod regions;
-pub(super) mod retranslation;
 mod system;
 #[cfg(test)]
 mod tests;
-pub(super) mod translation;
-mod warnings;
 
-pub(super) use acl_paths::{AclPaths, from_rules, parse};
-pub(super) use warnings::warnings;
+pub(super) use acl_paths::{AclPaths, from_rules};
 
-use super::mounts::{DATABASE, KV_ENDPOINTS, Location, Mount};
+use super::mounts::{DATABASE, Location, Mount};
 use super::paths::to_holdfast;
 use super::settings_store::{OIDC_ROLES, VAULT_ENV};
 use node_domain::limits::POLICY_RULES_MAX;
@@ -42,9 +32,6 @@ use regions::{rule, translate_part};
 use std::collections::{BTreeMap, BTreeSet};
 use system::{allows_everything, system_rule, system_rules, token_rules};
 
-/// Matches any first path segment.
-pub(super) const ANYWHERE: &str = "+";
-
 /// The path at which identity tokens are issued.
 pub(super) const IDENTITY_TOKENS: &str = "identity/oidc/token/";
 
@@ -52,11 +39,7 @@ pub(super) const IDENTITY_TOKENS: &str = "identity/oidc/token/";
 ///
 /// # Errors
 /// If the policy has too many paths, or a path cannot be translated. The message names that path.
-pub(super) fn translate(
-    policy: &AclPaths,
-    mounts: &BTreeMap<String, Mount>,
-    is_cluster_wide: bool,
-) -> Result<Vec<v1::Rule>, String> {
+fn translate(policy: &AclPaths, mounts: &BTreeMap<String, Mount>, is_cluster_wide: bool) -> Result<Vec<v1::Rule>, String> {
     if policy.len() > POLICY_RULES_MAX {
         return Err(format!("a policy has at most {POLICY_RULES_MAX} paths"));
     }
@@ -122,50 +105,6 @@ fn mount_rules(policy: &AclPaths, mount: &Mount) -> Result<Vec<v1::Rule>, String
     Ok(rules)
 }
 
-/// Returns the mounts in which the policy grants something, or none for a cluster-wide policy that allows everything.
-pub(super) fn granted_mounts<'a>(
-    policy: &AclPaths,
-    mounts: &'a BTreeMap<String, Mount>,
-    is_cluster_wide: bool,
-) -> Vec<&'a Mount> {
-    if is_cluster_wide && allows_everything(policy) {
-        return Vec::new();
-    }
-    let granted: Vec<&String> =
-        policy.iter().filter(|(_, caps)| !caps.is_empty() && !caps.contains("deny")).map(|entry| entry.0).collect();
-    mounts.values().filter(|mount| granted.iter().any(|pattern| relative_to(pattern, &mount.path).is_some())).collect()
-}
-
-/// Whether a policy can match mounts that do not exist yet. It applies to them only after it is retranslated.
-pub(super) fn awaits_mount(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> bool {
-    let awaits = |(pattern, caps): (&String, &BTreeSet<String>)| {
-        !has_target(pattern, mounts) || (caps.contains("deny") && may_match_new_mount(pattern, mounts))
-    };
-    policy.iter().any(awaits)
-}
-
-/// Returns the first segment of each explicitly denied path, encoded like stored mount paths, or [`ANYWHERE`] for a wildcard.
-/// System paths depend on no mount and are omitted.
-pub(super) fn denied_roots(policy: &AclPaths) -> BTreeSet<String> {
-    let denials = policy.iter().filter(|(pattern, caps)| caps.contains("deny") && !is_system_path(pattern));
-    let root = |pattern: &str| match pattern.split('/').next().unwrap_or_default() {
-        first if first == "+" || first.ends_with('*') => ANYWHERE.to_owned(),
-        first => to_holdfast(first),
-    };
-    denials.map(|(pattern, _)| root(pattern)).collect()
-}
-
-fn is_system_path(pattern: &str) -> bool {
-    ["auth", "cubbyhole", "identity", "sys"].contains(&pattern.split('/').next().unwrap_or_default())
-}
-
-/// Whether a wildcard pattern can match future mounts: it names no mount, or its next segment may match a mount in a namespace.
-fn may_match_new_mount(pattern: &str, mounts: &BTreeMap<String, Mount>) -> bool {
-    let is_wild = |rest: &str| rest.split('/').next().unwrap_or_default().ends_with(['+', '*']);
-    let is_in = |mount: &Mount| pattern.strip_prefix(&mount.path).is_some_and(|rest| mount.is_user_created() || !is_wild(rest));
-    pattern.contains(['+', '*']) && !is_system_path(pattern) && !mounts.values().any(is_in)
-}
-
 /// Returns a pattern for the children of each folder that the policy allows listing by its exact path.
 fn listable_children(policy: &AclPaths, mount: &Mount) -> Vec<String> {
     let prefix = format!("{}{}", mount.path, if mount.is_versioned { "metadata/" } else { "" });
@@ -186,21 +125,6 @@ pub(super) fn mentions_databases(policy: &AclPaths) -> bool {
         pattern.starts_with("database/") || (caps.contains("deny") && relative_to(pattern, "database/").is_some())
     };
     policy.iter().any(mentions)
-}
-
-fn has_target(pattern: &str, mounts: &BTreeMap<String, Mount>) -> bool {
-    let is_in = |mount: &Mount| {
-        // In KV version 2 the next segment is the operation. Anything else may be a future mount below an environment's.
-        let next = relative_to(pattern, &mount.path).map(|rest| rest.split('/').next().unwrap_or_default().to_owned());
-        next.is_some_and(|next| {
-            !mount.is_versioned || KV_ENDPOINTS.contains(&&*next) || next.is_empty() || next.ends_with(['*', '+'])
-        })
-    };
-    // A single-segment path cannot name a secret.
-    !pattern.contains(['/', '*'])
-        || pattern.starts_with("+/")
-        || ["sys", "auth", "cubbyhole", "identity"].iter().any(|path| relative_to(pattern, path).is_some())
-        || mounts.values().any(is_in)
 }
 
 /// Returns the possible permissions at a path of a mount: the Vault capability, the native capabilities that it requires, and the

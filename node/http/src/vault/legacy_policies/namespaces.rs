@@ -82,24 +82,3 @@ pub(super) fn engine_denials(policy: &AclPaths, mounts: &BTreeMap<String, Mount>
     }
     denials
 }
-
-/// Warns about secrets that are denied along with an engine, because their folder has the same name.
-pub(super) fn folder_warnings(denials: &[v1::Rule]) -> Vec<String> {
-    let mut folders: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    // Users do not start folder names with `~`.
-    for rule in denials.iter().filter(|rule| !rule.path.starts_with('~')) {
-        folders.entry(&rule.environment).or_default().push(rule.path.trim_end_matches('*'));
-    }
-    let why = "the policy denies the keys and auth methods that are stored in these folders";
-    let entries = folders.into_iter();
-    entries.map(|(name, folders)| format!("secrets of {name} below {} are denied, too: {why}", folders.join(", "))).collect()
-}
-
-/// Warns about grants on a path alias that only works in denials, such as `staging/secret/data/app`.
-pub(super) fn no_effect_warnings(policy: &AclPaths, mounts: &BTreeMap<String, Mount>) -> Vec<String> {
-    let aliases: Vec<Mount> = existing_environments(mounts).iter().flat_map(|name| Mount::for_namespace(name)).collect();
-    let grants = policy.iter().filter(|(_, caps)| !caps.is_empty() && !caps.contains("deny"));
-    let ineffective = grants.filter(|(pattern, _)| aliases.iter().any(|mount| pattern.starts_with(&mount.path)));
-    let remedy = "write secret paths as in \"staging/data/app/*\", and put key and auth paths in a policy of that namespace";
-    ineffective.map(|(pattern, _)| format!("path {pattern:?} grants nothing: {remedy}")).collect()
-}

@@ -55,7 +55,7 @@ fn capabilities_at<'a>(policy: &'a AclPaths, mount: &Mount, operation: &str, reg
     best_match(policy, &format!("{}{operation}", mount.path), region).map(|(_, caps)| caps)
 }
 
-pub(super) fn allows(policy: &AclPaths, mount: &Mount, operation: &str, cap: &str, region: &str) -> bool {
+fn allows(policy: &AclPaths, mount: &Mount, operation: &str, cap: &str, region: &str) -> bool {
     capabilities_at(policy, mount, operation, region).is_some_and(|caps| caps.contains(cap))
 }
 
@@ -139,20 +139,6 @@ pub(super) fn translate_part(policy: &AclPaths, mount: &Mount, table: Table) -> 
         rules.extend(rule(mount, region, &denied, true));
     }
     Ok(rules)
-}
-
-/// Returns the Vault permissions (operation, capability, region) that are granted implicitly, because a native capability is
-/// broader than what the policy allows.
-pub(super) fn implied_grants(policy: &AclPaths, mount: &Mount, table: Table) -> Vec<(&'static str, &'static str, String)> {
-    let mut implied = Vec::new();
-    for (region, access) in regions(policy, mount, table).unwrap_or_default() {
-        let is_granted = |permission: &str| access.permissions.contains(permission) && !access.denied.contains(permission);
-        for &(_, actions) in table.iter().filter(|(needed, _)| needed.split(',').all(is_granted)) {
-            let unlisted = actions.iter().filter(|&&(operation, cap)| !allows(policy, mount, operation, cap, &region));
-            implied.extend(unlisted.map(|&(operation, cap)| (operation, cap, region.clone())));
-        }
-    }
-    implied
 }
 
 /// Whether some path may match both patterns.

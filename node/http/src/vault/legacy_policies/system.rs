@@ -112,41 +112,6 @@ fn is_exempt(pattern: &str) -> bool {
     EXEMPT.iter().any(|exempt| pattern == *exempt || (exempt.ends_with('/') && pattern.starts_with(exempt)))
 }
 
-/// Warns about system paths on which the policy has no effect.
-pub(super) fn no_effect_warnings(policy: &AclPaths, is_cluster_wide: bool) -> Vec<String> {
-    // People write patterns such as `*` for secrets, and need no warning about the system.
-    let is_system = |pattern: &str| ["sys/", "auth/", "identity/"].iter().any(|prefix| pattern.starts_with(prefix));
-    let grants_in_cluster = |pattern: &str, caps: &BTreeSet<String>| {
-        let group = PATH_GROUPS.iter().find(|group| relative_to(pattern, group.prefix).is_some());
-        pattern == POLICIES
-            || relative_to(pattern, IDENTITY_TOKENS).is_some()
-            || group.is_none_or(|group| group.is_fully_granted(caps))
-    };
-    let grants = |pattern: &str, caps: &BTreeSet<String>| {
-        caps.is_empty()
-            || ["auth/token/create", "auth/token/create-orphan"].contains(&pattern)
-            || (is_cluster_wide && grants_in_cluster(pattern, caps))
-    };
-    let remedy = if is_cluster_wide {
-        "allow create, read, update, delete and list on \"sys/policies/acl/*\" or \"identity/*\", or these and sudo on \
-         \"auth/*\" or \"sys/*\""
-    } else {
-        "its system permissions apply to the whole cluster: write such a policy without a namespace"
-    };
-    let warning = |(pattern, caps): (&String, &BTreeSet<String>)| {
-        if caps.contains("deny") {
-            return Some(format!(
-                "path {pattern:?} does not deny what another policy grants: use a native Holdfast deny rule for that"
-            ));
-        }
-        (!grants(pattern, caps)).then(|| format!("path {pattern:?} grants nothing: {remedy}"))
-    };
-    policy.iter().filter(|(pattern, _)| is_system(pattern) && !is_exempt(pattern)).filter_map(warning).collect()
-}
-
-/// The path that lists all policies.
-const POLICIES: &str = "sys/policies/acl";
-
 const CRUD_AND_LIST: [&str; 5] = ["create", "read", "update", "delete", "list"];
 
 pub(super) fn allows_everything(policy: &AclPaths) -> bool {

@@ -19,8 +19,8 @@ fn translated(text: &str) -> Result<Vec<String>, String> {
     Ok(rules.iter().map(show).collect())
 }
 
-fn warned(text: &str) -> Vec<String> {
-    warnings(&parse(text).unwrap(), &mounts(), true)
+pub(super) fn parse(text: &str) -> Result<AclPaths, String> {
+    node_services::vault_policy::parse(text).map(|rules| from_rules(&rules))
 }
 
 fn path(pattern: &str, words: &str) -> String {
@@ -34,16 +34,6 @@ fn a_policy_for_an_application_becomes_rules_for_its_folder() {
     assert_eq!(translated(&text).unwrap(), ["allow production:app/*:create,list,read,update"]);
     assert_eq!(translated(&path("old/app/a b", "read")).unwrap(), ["allow vault:kv/old/app/a~20b:read"]);
     assert_eq!(translated(&path("secret/data/+/db", "read")).unwrap(), ["allow production:+/db:read"]);
-}
-
-#[test]
-fn a_policy_on_all_secrets_warns_about_what_else_it_grants() {
-    assert!(warned(&path("secret/data/*", "read"))[0].contains("creating and revoking dynamic database credentials (creds/)"));
-    let everything = path("*", "create read update delete list sudo");
-    assert_eq!(
-        [warned(&path("secret/data/app/*", "read")), warned(&path("old/*", "read")), warned(&everything)],
-        [(); 3].map(|()| Vec::<String>::new())
-    );
 }
 
 #[test]
@@ -71,22 +61,17 @@ fn what_could_only_be_an_exception_from_a_denial_is_refused() {
 }
 
 #[test]
-fn a_partial_permission_grants_the_full_permission_with_a_warning() {
-    for (text, rules, warning) in [
-        (path("secret/metadata/app/*", "list"), &["allow production:app/*:list"][..], "reveals when versions were written"),
-        (
-            path("secret/data/app/*", "create delete"),
-            &["allow production:app/*:create,delete"],
-            "also allows undeleting versions",
-        ),
-        (path("secret/metadata/app/", "list"), &["allow production:app/+:list"], "reveals when versions were written"),
-        (path("secret/metadata/app/*", "read"), &["allow production:app/*:list"], "allows listing names"),
+fn a_partial_permission_is_summarized_as_the_full_permission() {
+    for (text, rule) in [
+        (path("secret/metadata/app/*", "list"), "allow production:app/*:list"),
+        (path("secret/data/app/*", "create delete"), "allow production:app/*:create,delete"),
+        (path("secret/metadata/app/", "list"), "allow production:app/+:list"),
+        (path("secret/metadata/app/*", "read"), "allow production:app/*:list"),
+        (path("secret/metadata/app/db", "delete"), "allow production:app/db:destroy,metadata"),
+        (path("secret/metadata", "list"), "allow production:+:list"),
     ] {
-        assert_eq!(translated(&text).unwrap(), rules);
-        assert!(warned(&text)[0].contains(warning), "{text}");
+        assert_eq!(translated(&text).unwrap(), [rule]);
     }
-    assert_eq!(translated(&path("secret/metadata/app/db", "delete")).unwrap(), ["allow production:app/db:destroy,metadata"]);
-    assert_eq!(translated(&path("secret/metadata", "list")).unwrap(), ["allow production:+:list"]);
     assert_eq!(translated(&path("secret/undelete/*", "update")).unwrap(), Vec::<String>::new());
 }
 
@@ -99,36 +84,16 @@ fn what_either_of_two_patterns_may_decide_both_have_to_allow() {
 }
 
 #[test]
-fn a_path_without_an_equivalent_grants_nothing_and_causes_a_warning() {
-    for (text, warning) in [
-        (path("auth/approle/role/ci", "read"), "grants nothing"),
-        (path("sys/mounts/*", "create update"), "grants nothing"),
-        (path("identity/entity/id/*", "read list"), "grants nothing"),
-        (path("sys/policies/acl/*", "deny"), "does not deny what"),
-        (path("secret/config", "deny"), "denies nothing"),
-        (path("new/*", "read"), "until something is mounted there"),
+fn a_path_without_an_equivalent_has_no_rule() {
+    for text in [
+        path("auth/approle/role/ci", "read"),
+        path("sys/mounts/*", "create update"),
+        path("identity/entity/id/*", "read list"),
+        path("sys/policies/acl/*", "deny"),
+        path("secret/config", "deny"),
+        path("new/*", "read"),
     ] {
-        assert_eq!(translated(&text).unwrap(), Vec::<String>::new());
-        assert!(warned(&text)[0].contains(warning), "{text}");
-        assert_eq!(awaits_mount(&parse(&text).unwrap(), &mounts()), text.contains("new/"));
-    }
-    for (pattern, awaits) in [("+/data/pay/*", true), ("o*", true), ("secret/data/pay/*", false), ("old/+/pay", false)] {
-        let is_awaiting = |word| awaits_mount(&parse(&path(pattern, word)).unwrap(), &mounts());
-        assert_eq!((is_awaiting("deny"), is_awaiting("read")), (awaits, false), "{pattern}");
-    }
-}
-
-#[test]
-fn a_denial_is_looked_at_again_when_something_changes_at_its_path() {
-    for (pattern, places) in [
-        ("secret/data/pay/*", &["secret"][..]),
-        ("a b/+/pay", &["a~20b"]),
-        ("+/data/pay/*", &[ANYWHERE]),
-        ("o*", &[ANYWHERE]),
-        ("auth/token/create", &[]),
-    ] {
-        let denied = |word: &str| denied_roots(&parse(&path(pattern, word)).unwrap());
-        assert!(denied("deny").iter().eq(places) && denied("read").is_empty(), "{pattern}");
+        assert_eq!(translated(&text).unwrap(), Vec::<String>::new(), "{text}");
     }
 }
 
@@ -165,7 +130,6 @@ fn a_denial_counts_by_whichever_name_its_path_has() {
         "deny production:transit/keys/*:list",
     ];
     assert_eq!(translated(&text).unwrap(), rules);
-    assert!(warned(&text).iter().any(|warning| warning.contains("ssh/sign/web\" grants nothing: ")));
 }
 
 #[test]
@@ -209,12 +173,6 @@ fn a_denial_counts_for_databases_and_a_pattern_for_all_paths_gives_none() {
         assert!(rules(&secrets, true).contains(&format!("staging:{folder}/*:read,create,")), "{folder}");
     }
     assert_eq!(rules(&secrets, false), "staging:*:read");
-    let messages = warnings(&parse(&secrets).unwrap(), &known, true).join("\n");
-    assert!(
-        messages.contains("secrets of staging below transit/, ssh/, pki/, creds/, static-creds/ are denied, too"),
-        "{messages}"
-    );
-    assert!(!messages.contains("(transit/)"), "{messages}");
     let denied = rules(&(secrets + &path("staging/transit/encrypt/*", "update")), true);
     assert!(denied.contains("transit/decrypt/*:read") && !denied.contains("transit/encrypt/"), "{denied}");
     let names = |pattern: &str, word: &str| mentions_databases(&parse(&path(pattern, word)).unwrap());
@@ -279,7 +237,7 @@ fn paths_of_an_authority_are_those_of_vault() {
 #[test]
 fn database_config_and_role_paths_grant_only_governance_of_those_objects() {
     let text = path("pay/config/*", "read update") + &path("pay/static-roles", "list") + &path("pay/roles/web", "update");
-    let (mount, rules) = of_engine("database", &text);
+    let (_, rules) = of_engine("database", &text);
     assert_eq!(
         rules,
         [
@@ -289,8 +247,6 @@ fn database_config_and_role_paths_grant_only_governance_of_those_objects() {
             "~databases/config/pay.* create,governance,read,update",
         ]
     );
-    let known = [(mount.path.clone(), mount)].into();
-    assert!(warnings(&parse(&text).unwrap(), &known, true)[0].contains("reading its admin password"));
     let (_, rules) = of_engine("database", &path("pay/creds/+", "deny"));
     assert_eq!(rules, ["creds/pay.* create,delete,destroy,list,metadata,read,update"]);
 }

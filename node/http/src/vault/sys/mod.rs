@@ -49,10 +49,6 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
         ("health", "", Verb::Read) => seal::unsealed_health(vault, call).await,
         ("seal-status" | "init" | "unseal" | "leader", "", _) => seal::route(call, area).await,
         ("mounts", _, Verb::Read) if path.starts_with("auth/") => auth_mounts::route(vault, call, &path["auth/".len()..]).await,
-        ("mounts", path, Verb::Write) if !path.trim_matches('/').ends_with("/tune") => {
-            mounts::route(vault, call, path).await?;
-            Ok(Reply::done(policies::retranslate_all(vault, call, policies::pending_policies(vault)).await))
-        }
         ("mounts", ..) => mounts::route(vault, call, path).await,
         ("remount", "", Verb::Write) => mounts::remount(vault, call).await,
         ("remount", _, Verb::Read) if path.starts_with("status/") => {
@@ -88,7 +84,7 @@ pub(super) async fn route(vault: &Vault, call: &Call, rest: &str) -> Result<Repl
         }
         ("leases", ..) => leases::route(vault, call, path).await,
         ("tools", _, Verb::Write) => transit::tools(vault, call, path).await,
-        // Legacy paths of `sys/leases/`.
+        // Vault's deprecated paths of `sys/leases/`.
         ("renew" | "revoke" | "revoke-prefix" | "revoke-force", ..) => leases::route(vault, call, rest).await,
         ("quotas", ..) => quotas::route(vault, call, path.trim_matches('/')).await,
         ("step-down", "", Verb::Write) => raft::step_down(call).await,

@@ -9,6 +9,7 @@ use crate::vault::mounts::{
 use crate::vault::paths::to_holdfast;
 use crate::vault::reply::{Denial, Envelope, Refusal, Reply};
 use crate::vault::settings_store::{Entry, VAULT_ENV, entry};
+use crate::vault::stored::unconfirmed_policies;
 use crate::vault::{Vault, database, kv, pki, ssh, transit, verbatim_settings};
 use node_domain::policy::vault_settings::{FOLDER, UNMOUNTED, is_reserved_mount, targets_mount};
 use node_domain::policy::{PolicyView, Rule};
@@ -138,6 +139,7 @@ async fn enable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal
         existing.remove("secret/");
     }
     check_free(path, engine(&kind), &existing)?;
+    unconfirmed_policies::refuse_change(vault, call).await?;
     // Check against the mounts of all namespaces.
     let all_mounts = vault.mounts(&call.with_namespace(None));
     let qualified = call.qualify(path);
@@ -246,6 +248,7 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusa
         vault.authenticate(call).await?;
         return Ok(Reply::NoContent);
     };
+    unconfirmed_policies::refuse_change(vault, call).await?;
     if !mount.is_user_created() {
         built_in_mounts::disable(vault, call, &mount).await?;
         // Only outside a namespace can another mount take the path of an environment's secrets.
@@ -272,11 +275,7 @@ async fn disable(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusa
             verbatim_settings::remove_all(vault, call, VAULT_ENV, &mount.location.folder).await?;
         }
     }
-    let affected = policies_for_mount(vault, &mount, |_| true);
     unmount(vault, call, path, if mount.is_user_created() { mount.entry } else { Entry::new() }).await?;
-    // Retranslate, because the next mount at this path may have another type, for which the same policy paths mean something
-    // else.
-    warnings.extend(policies::retranslate_all(vault, call, affected).await);
     Ok(Reply::done(warnings))
 }
 
@@ -299,15 +298,16 @@ async fn tune(vault: &Vault, call: &Call, path: &str) -> Result<Reply, Refusal> 
     }
     let version = if mount.engine().is_some() { None } else { requested_version(call, mount.is_versioned)? };
     // Upgrading to KV version 2 changes the meaning of policy paths in this mount.
-    let gets_versions = version == Some("2") && !mount.is_versioned;
-    let affected = if gets_versions { policies_for_mount(vault, &mount, |_| true) } else { Vec::new() };
+    if version == Some("2") && !mount.is_versioned {
+        unconfirmed_policies::refuse_change(vault, call).await?;
+    }
     let change = |settings: Entry| {
         let mut settings = apply_tuning(call, settings)?;
         settings.extend(version.map(|version| ("version".to_owned(), version.to_owned())));
         Ok(settings)
     };
     vault.change_settings(call, &mount, change).await?;
-    Ok(Reply::done(policies::retranslate_all(vault, call, affected).await))
+    Ok(Reply::NoContent)
 }
 
 /// Returns the KV version that a tune request sets, if any. Downgrades are rejected.
@@ -356,12 +356,13 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal
     if call.namespace.is_some() {
         check_namespace_path(&to, &call.qualify(&to), &vault.mounts(&call.with_namespace(None)))?;
     }
+    unconfirmed_policies::refuse_change(vault, call).await?;
     let from = call.qualify(&from);
     let to = call.qualify(&to);
     // Rewriting the entry rejects an unauthorized caller before the mount has two paths.
     vault.put_entry(call, MOUNT_KIND, &from, mount.entry.clone(), "").await?;
     // Deny rules may follow the secrets, because they cannot widen access.
-    if let Some(policy) = policies_for_mount(vault, mount, |rule| !rule.deny).first() {
+    if let Some(policy) = policies_granting(vault, mount).first() {
         let why = format!(
             "policy {policy:?} refers to \"{from}/\" and would follow its secrets to the new path: remove that path from the \
              policy first"
@@ -375,9 +376,8 @@ pub(super) async fn remount(vault: &Vault, call: &Call) -> Result<Reply, Refusal
     // The folder moves with the mount, and must not be reused by the next mount at the old path.
     vault.put_entry(call, MOUNT_KIND, &from, entry([(UNMOUNTED, "true".into())]), "").await?;
     unmount(vault, call, &from, Entry::new()).await?;
-    let warnings = policies::retranslate_all(vault, call, policies::pending_policies(vault)).await;
     let data = json!({ "migration_id": migration_id });
-    Ok(Envelope { data, is_flattened: true, warnings, ..Envelope::default() }.into())
+    Ok(Envelope { data, is_flattened: true, ..Envelope::default() }.into())
 }
 
 /// Reports a remount's status. Remounts are synchronous, and each mount stores its latest one.
@@ -411,10 +411,10 @@ pub(super) async fn reload(vault: &Vault, call: &Call) -> Result<Reply, Refusal>
     Ok(Reply::data(json!({ "reload_id": uuid::Uuid::new_v4().to_string() })))
 }
 
-/// Returns the native policies that have a rule which matches `include` and refers to this user-created mount.
-fn policies_for_mount(vault: &Vault, mount: &Mount, include: fn(&Rule) -> bool) -> Vec<String> {
+/// Returns the native policies that allow something in this user-created mount.
+fn policies_granting(vault: &Vault, mount: &Mount) -> Vec<String> {
     let view = vault.services.view();
-    let applies = |rule: &Rule| include(rule) && targets_mount(rule, &mount.entry);
+    let applies = |rule: &Rule| !rule.deny && targets_mount(rule, &mount.entry);
     // Policies that are evaluated from their Vault text refer to paths, so they do not follow the mount.
     let translated = view.state.policies().filter_map(PolicyView::native);
     let found = translated.filter(|policy| mount.is_user_created() && policy.rules.iter().any(applies));

@@ -2,12 +2,12 @@
 
 mod deletion;
 
-use super::policies;
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::KV_ENDPOINTS;
 use crate::vault::namespaces::{DELETED, NAMESPACE_KIND};
-use crate::vault::reply::{Envelope, Refusal, Reply, ignore_code};
+use crate::vault::reply::{Refusal, Reply, ignore_code};
 use crate::vault::settings_store::{Entry, VAULT_ENV, encode_flag};
+use crate::vault::stored::unconfirmed_policies;
 use crate::vault::{Vault, client};
 use node_domain::state::namespaces::{description, environment_name};
 use proto::v1;
@@ -109,6 +109,7 @@ impl Namespace<'_> {
         vault.authorize(call, "environments", "", &self.environment).await?;
         if !self.exists() {
             self.check_new(call, name)?;
+            unconfirmed_policies::refuse_change(vault, call).await?;
         }
         let mut entry = self.entry();
         let was_deleted = entry.remove(DELETED).is_some();
@@ -138,8 +139,7 @@ impl Namespace<'_> {
         if self.is_default() {
             call.warn(format!("secret/ in the namespace {name} is the same store as secret/ without a namespace"));
         }
-        let warnings = policies::retranslate_all(vault, call, policies::outdated_policies(vault)).await;
-        Ok(Envelope { data: self.to_json(), warnings, ..Envelope::default() }.into())
+        Ok(Reply::data(self.to_json()))
     }
 
     /// Whether `secret/` without a namespace shows this environment.

@@ -1,10 +1,9 @@
 //! `sys/policies/acl` and `sys/policy`. A policy is stored with its text, and comes back as it was written.
 
-pub(super) use crate::vault::legacy_policies::retranslation::{outdated_policies, pending_policies, retranslate_all};
-
 use crate::vault::call::{Call, Verb};
 use crate::vault::reply::{Refusal, Reply, ignore_code, or_not_found};
 use crate::vault::settings_store::{Entry, VAULT_ENV, names_below};
+use crate::vault::stored::unconfirmed_policies;
 use crate::vault::{Vault, client, database, legacy_policies};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +11,7 @@ use node_domain::Command;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::acl::AclCommand;
 use node_domain::ids::{EnvironmentName, PolicyName};
-use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::acl::{AclPolicy, AclRule, DEFAULT_POLICY, default_text};
 use node_domain::policy::vault_settings::add_writer;
 use node_services::vault_policy;
@@ -24,9 +23,9 @@ use tonic::Code;
 pub(in crate::vault) const POLICY_KIND: &str = "policies";
 
 /// Stores the namespace in which a policy was written. Its paths are relative to that namespace.
-pub(in crate::vault) const NAMESPACE: &str = "namespace";
+const NAMESPACE: &str = "namespace";
 
-/// Routes `sys/policies/acl` if `is_acl_path`, or else the legacy `sys/policy`, whose responses use other field names.
+/// Routes `sys/policies/acl` if `is_acl_path`, or else Vault's deprecated `sys/policy`, whose responses use other field names.
 pub(super) async fn route(vault: &Vault, call: &Call, name: &str, is_acl_path: bool) -> Result<Reply, Refusal> {
     let name = name.trim_end_matches('/').to_lowercase();
     match (call.verb, name.as_str()) {
@@ -137,7 +136,7 @@ fn matches_version(stored: &Entry, version: u64, updated_ms: u64) -> bool {
 
 /// Whether the stored text is the source of the current policy. A text that is older than the policy is not trusted: its author
 /// may hold the policy by now, and so could no longer change it.
-pub(in crate::vault) fn is_text_current(vault: &Vault, name: &str, stored: &Entry) -> bool {
+fn is_text_current(vault: &Vault, name: &str, stored: &Entry) -> bool {
     let view = vault.services.view();
     let policy = PolicyName::parse(name).ok().and_then(|name| view.state.policy(&name));
     policy.is_some_and(|policy| {
@@ -179,19 +178,15 @@ async fn stored_text(vault: &Vault, call: &Call, name: &str) -> Result<String, R
     Ok(vault.entry_text(call, POLICY_KIND, name).await?.unwrap_or_default())
 }
 
-/// Returns a policy's entry with its last writer added to the authors, ready to be stored again.
-pub(in crate::vault) fn entry_with_authors(vault: &Vault, name: &str) -> Entry {
+/// Stores the current text again, with its last writer among its authors. This rejects an unauthorized caller before anything
+/// changes.
+async fn touch_entry(vault: &Vault, call: &Call, name: &str) -> Result<(), Refusal> {
+    let text = stored_text(vault, call, name).await?;
     let mut stored = vault.entry(POLICY_KIND, name).unwrap_or_default();
     if let Some((writer, _)) = vault.last_write(POLICY_KIND, name) {
         add_writer(&mut stored, &writer);
     }
-    stored
-}
-
-/// Stores the current text again, and returns the new version. This rejects an unauthorized caller before anything changes.
-pub(in crate::vault) async fn touch_entry(vault: &Vault, call: &Call, name: &str, expected: Option<u64>) -> Result<u64, Refusal> {
-    let text = if vault.entry(POLICY_KIND, name).is_some() { stored_text(vault, call, name).await? } else { String::new() };
-    vault.put_entry_if(call, POLICY_KIND, name, entry_with_authors(vault, name), &text, expected).await
+    vault.put_entry(call, POLICY_KIND, name, stored, &text).await
 }
 
 async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal> {
@@ -204,33 +199,13 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal>
     }
     let sent = call.text("policy")?.or(call.text("rules")?).filter(|text| !text.is_empty());
     let sent = sent.ok_or_else(|| Refusal::invalid("'policy' parameter not supplied or empty"))?;
-    // Older clients send it in Base64.
+    // Some Vault clients send it in Base64.
     let decoded = STANDARD.decode(&sent).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let text = decoded.filter(|text| text.contains("path")).unwrap_or(sent);
     // Authorize before parsing, which is expensive.
     vault.authorize(call, "policies", "", name).await?;
     let call = &in_policy_namespace(vault, call, name)?;
-    if vault.services.view().state.members().level() >= ACL_LEVEL {
-        return store(vault, call, name, text).await;
-    }
-    if name.rsplit('/').next() == Some(DEFAULT_POLICY) {
-        vault.check_level(ACL_LEVEL, "the policy default can be changed")?;
-    }
-    if call.namespace.is_some() {
-        // A node of an earlier release would treat its paths as cluster-wide.
-        vault.check_entities_level("namespaces can have their own policies")?;
-    }
-    // Enforce pending denials before this text grants anything. That includes those of the previous text, because this one may be
-    // rejected.
-    retranslate_all(vault, call, outdated_policies(vault)).await;
-    let own_warnings = {
-        let _guard = vault.policy_lock.lock().await;
-        legacy_policies::translation::put(vault, call, name, &text).await?
-    };
-    // Other policies may have been held back by this one.
-    let mut warnings = retranslate_all(vault, call, outdated_policies(vault)).await;
-    warnings.extend(own_warnings);
-    Ok(Reply::done(warnings))
+    store(vault, call, name, text).await
 }
 
 /// Stores a policy that is evaluated directly with Vault's semantics. Its native rules are only a summary for reports.
@@ -255,8 +230,7 @@ async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<R
     let (caller, request) = vault.services.receive_change(request, Operation::PolicyPut);
     let put = AreaCommand::Acl(AclCommand::Put { policy: Arc::new(policy), summary });
     vault.services.submit(&caller, &request, Ok(Command::Area(Box::new(put)))).await?;
-    // Translations that a change of mounts or environments has outdated are updated by the next policy write.
-    warnings.extend(retranslate_all(vault, call, outdated_policies(vault)).await);
+    warnings.extend(unconfirmed_policies::warning(vault));
     Ok(Reply::done(warnings))
 }
 
@@ -300,10 +274,9 @@ async fn delete(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal
         return vault.authenticate(call).await.map(|_| Reply::NoContent);
     }
     vault.authorize(call, "policies", "", name).await?;
-    let _guard = vault.policy_lock.lock().await;
     let has_entry = vault.entry(POLICY_KIND, name).is_some();
     if has_entry {
-        touch_entry(vault, call, name, None).await?;
+        touch_entry(vault, call, name).await?;
     }
     let request = v1::DeletePolicyRequest { name: name.to_owned() };
     ignore_code(client!(call.requester(), policies_client::PoliciesClient).delete(request).await, Code::NotFound)?;

@@ -10,6 +10,7 @@ use crate::vault::namespaces::DELETED;
 use crate::vault::paths::to_holdfast;
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{VAULT_ENV, encode_flag, entry};
+use crate::vault::stored::unconfirmed_policies;
 use crate::vault::{Vault, auth, client, database, kv, mounts, pki, quotas, ssh, transit};
 use futures::FutureExt as _;
 use node_domain::secret::VersionState;
@@ -28,6 +29,7 @@ pub(super) async fn delete(namespace: &Namespace<'_>, call: &Call) -> Result<Rep
     let environment = namespace.environment.as_str();
     vault.authorize(call, "environments", "", environment).await?;
     check_deletable(namespace)?;
+    unconfirmed_policies::refuse_change(vault, call).await?;
     let root_call = &call.with_namespace(None);
     purge(vault, root_call, environment).await?;
     namespace.store(call, entry([(DELETED, encode_flag(true))])).await?;

@@ -1,0 +1,3 @@
+//! Readers of Vault settings in the forms in which earlier releases stored them.
+
+pub(super) mod unconfirmed_policies;
