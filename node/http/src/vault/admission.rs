@@ -3,7 +3,7 @@
 use super::call::{Call, Verb};
 use super::mounts::{Mount, TRANSIT};
 use super::reply::Refusal;
-use super::{Vault, legacy_policies};
+use super::{Vault, native_rules};
 use crate::body;
 use crate::limits::{self, BATCH, SETTINGS, VALUE};
 use axum::body::Body;
@@ -70,7 +70,7 @@ impl Vault {
         if mount.engine().is_some() && rest.trim_end_matches('/') == "restore" {
             return Ok(&HASH_INPUT);
         }
-        let permissions = legacy_policies::permissions(mount, rest);
+        let permissions = native_rules::permissions(mount, rest);
         let writes = permissions.iter().filter(|(word, ..)| matches!(*word, "create" | "update"));
         let needed: Vec<(&str, &str)> =
             writes.flat_map(|(_, needed, path)| needed.split(',').map(move |capability| (capability, path.as_str()))).collect();

@@ -10,7 +10,7 @@ use super::operations::{RequestSummary, without_credential};
 use super::paths::to_holdfast;
 use super::reply::Refusal;
 use super::settings_store::OIDC_ROLES;
-use super::{Vault, auth, database, kv, legacy_policies, pki};
+use super::{Vault, auth, database, kv, native_rules, pki};
 use node_domain::Command;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::acl::AclCommand;
@@ -140,9 +140,8 @@ impl Vault {
             self.refresh_acl(original, call);
         }
         let mut target = RequestSummary::new(self, call);
-        let stored = self
-            .mount_of(call, &call.path)
-            .and_then(|(mount, rest)| legacy_policies::permissions(&mount, &rest).into_iter().next());
+        let stored =
+            self.mount_of(call, &call.path).and_then(|(mount, rest)| native_rules::permissions(&mount, &rest).into_iter().next());
         if let Some((_, _, subject)) = stored.filter(|_| call.verb != Verb::List) {
             target.subject = vault_path_or_placeholder(&subject).to_owned();
         }

@@ -20,9 +20,9 @@ mod help;
 mod identity;
 mod jwk;
 mod kv;
-mod legacy_policies;
 mod mounts;
 mod namespaces;
+mod native_rules;
 mod operations;
 mod paths;
 mod pending_credential;
@@ -71,7 +71,7 @@ use tokio::time::Instant;
 #[doc(hidden)]
 #[must_use]
 pub fn patterns_in_policy(text: &str) -> Option<usize> {
-    node_services::vault_policy::parse(text).ok().map(|rules| legacy_policies::from_rules(&rules).len())
+    node_services::vault_policy::parse(text).ok().map(|rules| native_rules::from_rules(&rules).len())
 }
 
 /// How long a request waits for the cluster to finish bootstrapping.
@@ -291,7 +291,7 @@ impl Vault {
 
     /// Like `check_not_denied`, for every operation on a path of a mount.
     async fn check_path(&self, call: &Call, mount: &Mount, rest: &str) -> Result<(), Refusal> {
-        let permissions = legacy_policies::permissions(mount, rest.trim_end_matches('/')).into_iter();
+        let permissions = native_rules::permissions(mount, rest.trim_end_matches('/')).into_iter();
         let permissions =
             permissions.flat_map(|(_, needed, path)| needed.split(',').map(move |capability| (capability, path.clone())));
         self.check_not_denied(call, &mount.location.environment, &permissions.collect::<Vec<_>>()).await

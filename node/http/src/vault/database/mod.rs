@@ -11,8 +11,8 @@ mod url;
 pub(super) use mounts::{check_path, remove_all, route as route_mount, route_leases};
 
 use super::call::{Call, Verb};
-use super::legacy_policies::{AclPaths, mentions_databases};
 use super::mounts::Mount;
+use super::native_rules::{AclPaths, mentions_databases};
 use super::reply::{Envelope, Refusal, Reply};
 use super::times::seconds_between;
 use super::verbatim_settings::{self, Setting, VerbatimSettings};

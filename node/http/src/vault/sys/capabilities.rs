@@ -2,8 +2,8 @@
 
 use crate::vault::Vault;
 use crate::vault::call::{Call, Verb};
-use crate::vault::legacy_policies::{IDENTITY_TOKENS, identity_token_mount, permissions};
 use crate::vault::mounts::Mount;
+use crate::vault::native_rules::{IDENTITY_TOKENS, identity_token_mount, permissions};
 use crate::vault::reply::{Refusal, Reply};
 use node_domain::ids::{Accessor, EnvironmentName};
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope, default_capabilities};

@@ -4,7 +4,7 @@ use crate::vault::call::{Call, Verb};
 use crate::vault::reply::{Refusal, Reply, ignore_code, or_not_found};
 use crate::vault::settings_store::{Entry, VAULT_ENV, names_below};
 use crate::vault::stored::unconfirmed_policies;
-use crate::vault::{Vault, client, database, legacy_policies};
+use crate::vault::{Vault, client, database, native_rules};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use node_domain::Command;
@@ -212,9 +212,9 @@ async fn write(vault: &Vault, call: &Call, name: &str) -> Result<Reply, Refusal>
 async fn store(vault: &Vault, call: &Call, name: &str, text: String) -> Result<Reply, Refusal> {
     let refused = |why: String| Refusal::invalid(format!("failed to parse policy: {why}")).recorded();
     let rules = vault_policy::parse(&text).map_err(refused)?;
-    let paths = legacy_policies::from_rules(&rules);
+    let paths = native_rules::from_rules(&rules);
     let mut warnings: Vec<String> = rules.iter().filter_map(warning).collect();
-    let summary = legacy_policies::summary(&paths, &database::mounts_for_policy(vault, call, &paths), call.namespace.is_none());
+    let summary = native_rules::summary(&paths, &database::mounts_for_policy(vault, call, &paths), call.namespace.is_none());
     let policy = AclPolicy {
         name: PolicyName::parse(name).map_err(|error| refused(error.to_string()))?,
         namespace: call
