@@ -7,6 +7,7 @@ use crate::vault::call::Call;
 use crate::vault::mounts::LEASE_SECONDS;
 use crate::vault::reply::Refusal;
 use crate::vault::settings_store::{Entry, set_field};
+use crate::vault::stored;
 use node_domain::state::AuthMount;
 use proto::v1;
 use serde_json::Value;
@@ -15,9 +16,8 @@ use serde_json::Value;
 /// written ones. It is ignored if the effective values no longer match the grants, because another API has changed them.
 pub(super) const WRITTEN_LIFETIMES: &str = "written_lifetimes";
 
-/// Setting of a user: the period in seconds. Earlier releases stored the written lifetimes beside it, under Vault's names.
+/// Setting of a user: the period in seconds.
 pub(super) const USER_PERIOD: &str = "token_period";
-const LEGACY_KEYS: [&str; 2] = ["token_ttl", "token_max_ttl"];
 
 const TTL_MS_MAX: u64 = LEASE_SECONDS * 1000;
 
@@ -36,8 +36,7 @@ impl Lifetimes {
             return Lifetimes { ttl_ms, max_ms };
         }
         if settings.contains_key(USER_PERIOD) {
-            let [ttl_ms, max_ms] =
-                LEGACY_KEYS.map(|name| crate::vault::settings_store::number(settings, name).saturating_mul(1000));
+            let [ttl_ms, max_ms] = stored::lifetimes::read(settings);
             return Lifetimes { ttl_ms, max_ms };
         }
         let if_set = |ms: u64| if ms == TTL_MS_MAX { 0 } else { ms };
@@ -65,7 +64,8 @@ impl Lifetimes {
 
     /// Stores the written values, unless they follow from `grants` and the other settings.
     pub(super) fn store(self, grants: &v1::Grants, settings: &mut Entry) {
-        settings.retain(|name, _| name != WRITTEN_LIFETIMES && !LEGACY_KEYS.contains(&name.as_str()));
+        settings.remove(WRITTEN_LIFETIMES);
+        stored::lifetimes::remove(settings);
         let differs = Lifetimes::load(grants, settings) != self;
         set_field(
             settings,

@@ -12,7 +12,7 @@ use crate::vault::pending_credential::{PendingCredential, undo_on_error};
 use crate::vault::reply::{Refusal, Reply, ignore_code};
 use crate::vault::settings_store::names_below;
 use crate::vault::verbatim_settings::{JsonType, Setting};
-use crate::vault::{Vault, client, kv};
+use crate::vault::{Vault, client, kv, stored};
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
 use node_domain::policy::vault_settings::{ADMINISTRATORS, CONNECTIONS};
@@ -60,8 +60,7 @@ const PLUGINS: [(&str, &str, u16); 5] = [
 /// Returns the path of the administrator's secret, which no policy that covers only secrets can reach. A secret stored by an
 /// earlier release keeps its path.
 fn admin_path(name: &str, current: &str) -> String {
-    let legacy = format!("connections/{name}");
-    if current == legacy { legacy } else { format!("{ADMINISTRATORS}{name}") }
+    if stored::connections::is_admin_path(name, current) { current.to_owned() } else { format!("{ADMINISTRATORS}{name}") }
 }
 
 pub(super) async fn list(vault: &Vault, call: &Call, environment: &str) -> Result<Reply, Refusal> {
