@@ -7,7 +7,6 @@ use proto::v1;
 use proto_client::Client;
 use std::path::Path;
 use std::time::Duration;
-use tonic::Code;
 
 const ENVIRONMENT: &str = "production";
 
@@ -36,19 +35,9 @@ async fn configure_database(client: &Client, port: u16) {
         rights_of: "readers".into(),
         ..Default::default()
     };
-    // A cluster that has just started may not know yet that all its members support this feature.
-    for _ in 0..200 {
-        let configure = async {
-            client.connections().put(connection.clone()).await?;
-            client.credentials().put_role(role.clone()).await
-        };
-        match configure.await {
-            Ok(put) => return assert_eq!((put.ttl_ms, put.version), (3_600_000, 1)),
-            Err(error) if error.code == Code::FailedPrecondition => tokio::time::sleep(Duration::from_millis(50)).await,
-            Err(error) => panic!("{error}"),
-        }
-    }
-    panic!("the cluster never reached the feature level for leases");
+    client.connections().put(connection).await.unwrap();
+    let put = client.credentials().put_role(role).await.unwrap();
+    assert_eq!((put.ttl_ms, put.version), (3_600_000, 1));
 }
 
 async fn create_credentials(client: &Client) -> v1::CreateCredentialsResponse {

@@ -6,7 +6,6 @@ use proto::v1;
 use proto_client::{Client, ClientError};
 use serde_json::json;
 use std::time::Duration;
-use tonic::Code;
 
 const ENVIRONMENT: &str = "production";
 
@@ -37,15 +36,8 @@ async fn schedule(client: &Client, folder: &str, grace_ms: u64) {
         grace_ms_max: grace_ms,
         ..Default::default()
     };
-    // A cluster that has just started may not know yet that all its members support this feature.
-    for _ in 0..200 {
-        match client.schedules().put(schedule.clone()).await {
-            Ok(put) => return assert_eq!((put.folder.as_str(), put.version), ("app/", 1)),
-            Err(error) if error.code == Code::FailedPrecondition => tokio::time::sleep(Duration::from_millis(50)).await,
-            Err(error) => panic!("{error}"),
-        }
-    }
-    panic!("the cluster never reached the feature level for schedules");
+    let put = client.schedules().put(schedule).await.unwrap();
+    assert_eq!((put.folder.as_str(), put.version), ("app/", 1));
 }
 
 async fn rotate(client: &Client, folder: &str) -> v1::RotateNowResponse {

@@ -241,11 +241,6 @@ class PlantedCluster(AdviceCase):
 class PlantedAccess(AdviceCase):
     """Findings about logins, policies and protected folders."""
 
-    def start_cluster(self):
-        """At first it records role ids, as early releases did."""
-        with mock.patch.dict(os.environ, {"HOLDFAST_FEATURE_LEVEL": "6"}):
-            return super().start_cluster()
-
     def vault(self, path, **body):
         curl = f'curl -sS --fail-with-body --noproxy "*" --cacert {self.cluster.ca_file} -H "X-Vault-Token: $ROOT"'
         self.sh(f"{curl} -d @- {self.cluster.addresses[0]}/v1/{path}", json.dumps(body), ROOT=self.cluster.root_token)
@@ -253,10 +248,10 @@ class PlantedAccess(AdviceCase):
     def plant(self):
         self.sh("holdfast policy put little --allow staging:none:list")
         self.vault("auth/approle/role/open", bind_secret_id=False, token_bound_cidrs="127.0.0.0/8", token_policies="little")
-        self.cluster.kill(1)
-        self.cluster.start()
-        until("the level has risen", lambda: self.attempt("holdfast change require production:other/").returncode == 0)
-        self.require(self.findings("--kind role-id"), "only the feature level of a debug build can be set")
+        # An earlier release stored a chosen role id without the mark that its records were masked.
+        self.vault("vault/secret/data/role-ids/chosen", data={"text": ""})
+        self.vault("auth/approle/role/open/role-id", role_id="chosen")
+        self.sh("holdfast change require production:other/")
         self.hire()
         self.write("password", "a long enough password")
         self.vault("sys/auth/guests", type="userpass")
