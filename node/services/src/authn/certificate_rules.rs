@@ -3,7 +3,7 @@
 //! A native role matches a certificate that has any one of the role's names, so it cannot require several conditions. A combined
 //! role therefore has a single synthetic name, the digest of its rules, and the node adds that name to a login whose certificate
 //! meets them all. The rules are stored as the role's common names. The digest and the rules begin with [`SIGNED_BY`], a prefix
-//! that is never accepted from a certificate, so on a node of an earlier release such a role matches nothing.
+//! that is never accepted from a certificate, so no certificate can match them directly.
 
 use super::certificate::ca_name;
 use node_domain::glob;

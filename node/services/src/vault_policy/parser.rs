@@ -140,7 +140,7 @@ fn parse_rule(pattern: &str, block: &Map<String, Value>) -> Result<AclRule, Stri
     for (name, value) in block {
         match name.as_str() {
             "capabilities" => words.extend(lowercase_strings(name, value)?),
-            "policy" => words.extend(legacy_capabilities(value)?.iter().map(ToString::to_string)),
+            "policy" => words.extend(capabilities_of_policy(value)?.iter().map(ToString::to_string)),
             "allowed_parameters" => constraints.allowed = parameters(name, value)?,
             "denied_parameters" => constraints.denied = parameters(name, value)?,
             "required_parameters" => constraints.required = lowercase_strings(name, value)?.into_iter().collect(),
@@ -155,8 +155,8 @@ fn parse_rule(pattern: &str, block: &Map<String, Value>) -> Result<AclRule, Stri
     rule.check().map(|()| rule)
 }
 
-/// Returns the capabilities for the legacy syntax `policy = "write"`.
-fn legacy_capabilities(value: &Value) -> Result<&'static [&'static str], String> {
+/// Returns the capabilities for Vault's deprecated syntax `policy = "write"`.
+fn capabilities_of_policy(value: &Value) -> Result<&'static [&'static str], String> {
     Ok(match value.as_str() {
         Some("deny") => &["deny"],
         Some("read") => &["read", "list"],

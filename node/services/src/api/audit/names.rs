@@ -36,7 +36,7 @@ pub(super) async fn resolve(
         match people::resolve_logins(services, caller, state, &query.actor, SearchDepth::Archive).await {
             // The restored cluster does not know principals that were created after its restore point.
             Err(Rejection::NotFound { .. }) if query.unrestored => {}
-            // Released clients search for actors that may have no record, and expect an empty list rather than an error.
+            // An actor may have no record. Clients then expect an empty list rather than an error.
             Err(why @ Rejection::NotFound { .. }) => caveats.add_gap(v1::GapKind::UnknownActor, why.to_string()),
             logins => {
                 let logins = logins?;
