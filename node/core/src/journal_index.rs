@@ -51,15 +51,6 @@ pub struct Totals {
     pub refused: u64,
 }
 
-/// What a count does with the reads that releases up to 0.5.0 recorded for promotions.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PromotionReadMode {
-    /// Counts them, as the verifier of 0.5.0 does.
-    Include,
-    /// Leaves out those that revealed no value.
-    Exclude,
-}
-
 /// Why a query failed. None of these may be treated as an empty result.
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
@@ -84,15 +75,9 @@ pub enum QueryError {
 ///
 /// # Errors
 /// If this node lacks the records or cannot read them.
-pub async fn readers(
-    engine: &Engine,
-    secret: SecretId,
-    since: Stamp,
-    last: Revision,
-    mode: PromotionReadMode,
-) -> Result<Vec<Reader>, QueryError> {
+pub async fn readers(engine: &Engine, secret: SecretId, since: Stamp, last: Revision) -> Result<Vec<Reader>, QueryError> {
     let filter = RecordFilter { secret: Some(secret.0), ..reads() };
-    let mut all = disclosures(engine, filter, since, Some(last), mode, |entry| (entry.actor.to_owned(), entry.version)).await?;
+    let mut all = disclosures(engine, filter, since, Some(last), |entry| (entry.actor.to_owned(), entry.version)).await?;
     let viewed = RecordFilter { secret: Some(secret.0), ..approver_views() };
     for (key, tally) in count_by(engine, viewed, since, Some(last), |entry| (entry.subject.to_owned(), entry.version)).await? {
         all.entry(key).or_default().merge(tally);
@@ -149,7 +134,7 @@ pub async fn reads_by_token(
 /// If this node lacks the records or cannot read them.
 pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<ReadVersion>, QueryError> {
     let filter = RecordFilter { actor: Some(principal.to_string()), ..reads() };
-    let mut all = disclosures(engine, filter, since, None, PromotionReadMode::Exclude, version_key).await?;
+    let mut all = disclosures(engine, filter, since, None, version_key).await?;
     let viewed = RecordFilter { subject: Some(Subject::Exact(principal.to_string())), ..approver_views() };
     for ((environment, secret, version, _), tally) in count_by(engine, viewed, since, None, version_key).await? {
         let view = engine.view();
@@ -351,36 +336,23 @@ async fn disclosures<K: Ord + Send + 'static>(
     reads: RecordFilter,
     since: Stamp,
     last: Option<Revision>,
-    mode: PromotionReadMode,
     key_of: impl Fn(&Activity<&str>) -> K + Copy + Send + 'static,
 ) -> Result<BTreeMap<K, Occurrences>, QueryError> {
     let forwarded = RecordFilter { operation: Some(Operation::SecretForward as u16), ..reads.clone() };
-    let mut all = count_records(engine, reads, since, last, mode, key_of).await?;
+    let mut all = count_by(engine, reads, since, last, key_of).await?;
     for (key, tally) in count_by(engine, forwarded, since, last, key_of).await? {
         all.entry(key).or_default().merge(tally);
     }
     Ok(all)
 }
 
-/// Like `count_records`, without the reads that were only comparisons.
+/// Counts the matching records in a period, grouped by `key_of`. Lost records are left out, because waiting would not bring them
+/// back. The answer's coverage reports them as a gap. Reads that were only a promotion's comparisons are left out too.
 async fn count_by<K: Ord + Send + 'static>(
     engine: &Engine,
     filter: RecordFilter,
     since: Stamp,
     last: Option<Revision>,
-    key_of: impl Fn(&Activity<&str>) -> K + Send + 'static,
-) -> Result<BTreeMap<K, Occurrences>, QueryError> {
-    count_records(engine, filter, since, last, PromotionReadMode::Exclude, key_of).await
-}
-
-/// Counts the matching records in a period, grouped by `key_of`. Lost records are left out, because waiting would not bring them
-/// back. The answer's coverage reports them as a gap.
-async fn count_records<K: Ord + Send + 'static>(
-    engine: &Engine,
-    filter: RecordFilter,
-    since: Stamp,
-    last: Option<Revision>,
-    mode: PromotionReadMode,
     key_of: impl Fn(&Activity<&str>) -> K + Send + 'static,
 ) -> Result<BTreeMap<K, Occurrences>, QueryError> {
     let check = |first, from| match check_available(engine, first, from, since) {
@@ -397,9 +369,7 @@ async fn count_records<K: Ord + Send + 'static>(
         let mut counts = BTreeMap::<K, Occurrences>::new();
         let records = from..last.map_or(u64::MAX, |last| last.0 + 1);
         index.count_within(&filter, records.clone(), |entry, tally| counts.entry(key_of(&entry)).or_default().merge(tally))?;
-        if mode == PromotionReadMode::Exclude {
-            promotion_reads::subtract(&cache, &filter, records, &key_of, &mut counts)?;
-        }
+        promotion_reads::subtract(&cache, &filter, records, &key_of, &mut counts)?;
         Ok::<_, QueryError>(counts)
     })
     .await??;

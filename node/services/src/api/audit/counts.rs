@@ -7,7 +7,7 @@ use crate::api::watch::{READ_RECORDS, journal_error};
 use crate::api::{convert, people};
 use crate::request::{Call, Reply, ServiceContext};
 use node_core::engine::Engine;
-use node_core::journal_index::{self, PromotionReadMode, QueryError, ReadVersion};
+use node_core::journal_index::{self, QueryError, ReadVersion};
 use node_core::status::Refused;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, PrincipalName, Revision, Stamp};
@@ -32,7 +32,6 @@ impl AuditService {
         let path = &path;
         let from_ms = message.from_ms;
         let last = committed.index;
-        let mode = if message.exclude_promotions { PromotionReadMode::Exclude } else { PromotionReadMode::Include };
         let count = |since| async move {
             let mut covered = coverage::for_count(services, from_ms, last).await?;
             let scope = Scope {
@@ -51,7 +50,7 @@ impl AuditService {
                     coverage::gap(v1::GapKind::Deleted, 0, env_state.metadata.created.as_ms(), 0, text),
                 );
             }
-            let readers = journal_index::readers(services, secret.id, since, Revision(last), mode).await.map_err(index_error)?;
+            let readers = journal_index::readers(services, secret.id, since, Revision(last)).await.map_err(index_error)?;
             let users = journal_index::users(services, secret.id, since, Revision(last)).await.map_err(index_error)?;
             let refused = journal_index::refusals_at(services, environment, path, since).await.map_err(index_error)?;
             Ok((covered, readers, users, refused))
