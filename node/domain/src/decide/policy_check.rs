@@ -1,14 +1,12 @@
 //! Evaluates whether a request would be allowed, without executing it.
 
-use super::{Context, RequestContext};
-use crate::ids::{ClockTime, PolicyName, PrincipalName, RoleName, Stamp};
+use crate::ids::{ClockTime, PolicyName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::acl::AclRequest;
 use crate::policy::{AccessContext, AccessRequest, Explanation, TestedCaller};
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::{Token, synthetic_token};
-use std::sync::Arc;
 
 impl AccessRequest {
     /// Evaluates the request for each token that it selects. `own` is the caller's token.
@@ -72,24 +70,6 @@ impl AccessRequest {
                 Ok(vec![synthetic_token(policies.clone(), roles.clone(), now)?])
             }
         }
-    }
-}
-
-impl State {
-    /// Whether this token could change the policy, assuming it has the `policies` capability. A caller cannot normally change a
-    /// policy that they hold through any token or login.
-    #[must_use]
-    pub fn could_change(&self, token: &Arc<Token>, policy: &PolicyName) -> bool {
-        let context = Context::at(self.stamp());
-        RequestContext { state: self, context: &context, token }.check_changeable(policy).is_ok()
-    }
-
-    /// Like `could_change`, for a login of this principal.
-    #[must_use]
-    pub fn could_change_as(&self, who: &PrincipalName, policy: &PolicyName) -> bool {
-        let token = synthetic_token(Vec::new(), Vec::new(), self.stamp());
-        let token = token.map(|token| Arc::new(Token { principal: who.clone(), created_by: who.clone(), ..token }));
-        token.is_ok_and(|token| self.could_change(&token, policy))
     }
 }
 

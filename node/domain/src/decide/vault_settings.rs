@@ -7,7 +7,7 @@ use super::RequestContext;
 use crate::event::Cause;
 use crate::folder::Folder;
 use crate::identity::{Grants, IssuerKeys, machine_principal, user_principal};
-use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp};
+use crate::ids::{EnvironmentName, IdentityName, PolicyName, PrincipalName, RoleName, SecretPath};
 use crate::policy::vault_settings::{
     ADMINISTRATORS, DATABASE, DEFAULT_ENV, EXTERNAL_ROLES, FOLDER, FORMER_WRITERS, GrantSource, MACHINE, MOUNTS, MountLocation,
     PKI, POLICY_TEXTS, SECRET_MOUNT, SSH, STATIC_ROLES, TRANSIT, UNMOUNTED, VAULT_ENV, WRITERS, add_authors, all_role_names,
@@ -330,24 +330,6 @@ impl State {
             (Some(only), None) => Some(only),
             _ => self.environments.get(DEFAULT_ENV),
         }
-    }
-
-    /// When each top-level Vault path last changed its target, keyed by the first segment of the stored mount path.
-    #[must_use]
-    pub fn paths_changed(&self) -> BTreeMap<String, Stamp> {
-        let mut changed = BTreeMap::new();
-        let mut record = |first: &str, at: Stamp| {
-            let last = changed.entry(first.to_owned()).or_insert(at);
-            *last = at.max(*last);
-        };
-        for mount in self.mounts() {
-            record(path_of(mount).split('/').next().unwrap_or_default(), mount.updated);
-        }
-        // Creating `production` can remap these paths.
-        if let Some(default) = self.default_environment() {
-            [SECRET_MOUNT, DATABASE].into_iter().for_each(|first| record(first, default.metadata.created));
-        }
-        changed
     }
 
     /// Chooses the storage folder for a new mount with this path and these settings, preferring the one that it had before.

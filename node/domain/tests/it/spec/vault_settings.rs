@@ -105,14 +105,6 @@ fn writing_a_setting_that_grants_a_policy_requires_holding_that_policy() {
 }
 
 #[test]
-fn a_writer_who_now_holds_a_policy_loses_the_authority_to_change_it() {
-    let facts = granting_payments().into_iter().chain([holds_token("eve", &["payments"], 0)]);
-    let world = facts.fold(given([done(create_environment(VAULT))]), World::and);
-    let could_change = |who: &str| world.state.could_change_as(&principal(who), &policy("payments"));
-    assert!(["eve", "zed", "machine/ci", "cert/web/x"].iter().all(|who| !could_change(who)) && could_change("bob"));
-}
-
-#[test]
 fn only_root_can_point_a_mount_at_the_folder_of_another_mount() {
     let mount = |secret_path: &'static str, folder: &'static str| {
         [added_in(VAULT, secret_path, 1), done(set_custom_metadata(secret_path, [("at", folder)]))]
