@@ -10,6 +10,7 @@ use node_core::status::Refused;
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::exposures::{BATCH_SIZE, ExposureCause, ExposuresSystemCommand, HOLDERS_MAX};
 use node_domain::ids::{PrincipalName, Revision, Stamp};
+use node_domain::migration::LEVEL_MIN;
 use node_services::api::audit::index_error;
 use node_services::api::audit::offload_read;
 use node_services::api::known_values;
@@ -37,7 +38,8 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
     let mut is_corrected = false;
     loop {
         sleep(std::mem::replace(&mut pause, PERIOD)).await;
-        if !replica.is_leader() {
+        // An empty or unmigrated state must not be taken for one that needs no correction.
+        if !replica.is_leader() || services.view().state.members().level() < LEVEL_MIN {
             continue;
         }
         let mut outcome = search_leavers(&services).await;
