@@ -70,36 +70,18 @@ class AccessByAddress(Case):
         self.remote = f"HOLDFAST_CONFIG={profile} HTTPS_PROXY={self.proxy.address} holdfast"
         self.get = f"{self.remote} get $APP/key --token-file token"
 
-    def test_a_token_or_a_login_that_is_bound_to_the_proxy_works(self) -> None:
+    def test_a_token_that_is_bound_to_the_proxy_needs_holdfast_proxy(self) -> None:
         self.sh("holdfast token create $APP --policy root --ttl 1h --bind-cidr 127.0.0.2/32 --out token")
-        self.assertEqual(self.sh(self.get), "value")
-        self.sh("holdfast policy put $APP --allow 'development:*:read'")
-        role_id = self.json("holdfast machine create $APP --policy $APP --bind-cidr 127.0.0.2/32")["role_id"]
-        self.sh("holdfast machine secret-id create $APP --out secret")
-        self.sh(f"{self.remote} login --machine {role_id} --secret-id-file secret -o raw")
-        self.proxy.status = 403
         self.fails(5, "set HOLDFAST_PROXY", self.get)
-
-    def test_a_rule_for_the_proxy_allows_reads_writes_and_batches(self) -> None:
-        self.sh("holdfast policy put $APP --allow 'development:*:read,update' --when address=127.0.0.2/32")
-        self.sh("holdfast policy put $APP-list --allow 'development:*:list'")
-        self.sh("holdfast token create $APP --policy $APP --policy $APP-list --out token")
-        self.sh(f"printf new | {self.remote} put $APP/key - --token-file token")
-        self.assertEqual(self.sh(self.get), "new")
-        self.assertEqual(self.sh(f"{self.remote} run --token-file token --prefix $APP/ -- sh -c 'test $KEY = new'"), "")
-
-    def test_other_denials_and_password_logins_are_not_repeated(self) -> None:
-        self.sh(
-            "holdfast policy put $APP --allow 'development:other:read' && holdfast token create $APP --policy $APP --out token"
-        )
-        self.fails(4, "no rule", self.get)
-        self.sh("holdfast policy put $APP-deny --deny 'development:*:read' --when address=127.0.0.1/32")
-        self.sh("holdfast policy put $APP --allow 'development:*:read' --when address=127.0.0.2/32 --yes")
-        self.sh("rm token && holdfast token create $APP --policy $APP --policy $APP-deny --out token")
-        self.fails(4, "-deny", self.get)
-        self.write("password", "a wrong password")
-        self.fails(5, "set HOLDFAST_PROXY", f"{self.remote} login --user $APP --password-file password -o raw")
         self.assertEqual(self.proxy.requests, [])
+        self.assertEqual(self.sh(self.get, HOLDFAST_PROXY=self.proxy.address), "value")
+
+    def test_a_rule_for_the_address_of_the_proxy_needs_holdfast_proxy(self) -> None:
+        self.sh("holdfast policy put $APP --allow 'development:*:read' --when address=127.0.0.2/32")
+        self.sh("holdfast token create $APP --policy $APP --out token")
+        self.fails(4, "no rule", self.get)
+        self.assertEqual(self.proxy.requests, [])
+        self.assertEqual(self.sh(self.get, HOLDFAST_PROXY=self.proxy.address), "value")
 
 
 class ProxyProtocol(ProxyCase):

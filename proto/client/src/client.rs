@@ -2,7 +2,6 @@
 
 mod call;
 mod edits;
-mod other_route;
 mod proxy_failover;
 
 use std::{
@@ -11,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use proto::v1;
+use proto::{Timeline, v1};
 use tokio::time::Instant;
 use tonic::{
     Code, Request, Response, Status,
@@ -21,11 +20,8 @@ use tonic::{
 };
 use uuid::Uuid;
 
+use self::call::{Call, TypedCall};
 pub use self::edits::EditObserver;
-use self::{
-    call::{Call, TypedCall},
-    other_route::Outcome,
-};
 use crate::{
     config::{BULK_BYTES, ClientConfig, ConfigError, Token},
     connection::{Link, TlsDialer},
@@ -34,7 +30,6 @@ use crate::{
     gateway::GatewayFilter,
     node_choice::{Hint, NodeChoice},
     ping_timeout::{PING_TIMEOUT_MAX, PING_TIMEOUT_MIN},
-    proxy::has_fallback_proxy,
     proxy_call::LinkPool,
     retry,
     timelines::{KnownTimelines, StreamTimeline},
@@ -67,8 +62,6 @@ pub struct Client {
     edit_observer: Option<Arc<dyn EditObserver>>,
     /// Whether a node has answered `ReadFolders` with `Unimplemented`.
     pub(crate) lacks_read_folders: Arc<AtomicBool>,
-    /// Whether calls go through `HTTPS_PROXY` first, because one has worked only there.
-    prefers_proxy: Arc<AtomicBool>,
 }
 
 type WarningHandler = Arc<dyn Fn(&str) + Send + Sync>;
@@ -81,8 +74,6 @@ struct Node {
     ping_timeout_min: Duration,
     links: Arc<Mutex<Links>>,
     proxy_links: LinkPool,
-    /// The same node with connections that prefer `HTTPS_PROXY`, if that is only the fallback for it.
-    through_proxy: Option<Arc<Node>>,
 }
 
 struct Links {
@@ -100,21 +91,7 @@ impl Links {
 impl Node {
     fn new(address: &str, endpoint: Endpoint, dialer: Option<TlsDialer>, ping_timeout_min: Duration) -> Node {
         let links = Arc::new(Mutex::new(Links::new(&endpoint, dialer.as_ref(), ping_timeout_min)));
-        Node {
-            address: address.to_owned(),
-            endpoint,
-            dialer,
-            ping_timeout_min,
-            links,
-            proxy_links: LinkPool::default(),
-            through_proxy: None,
-        }
-    }
-
-    fn with_proxy_route(self) -> Node {
-        let dialer = self.dialer.as_ref().filter(|_| has_fallback_proxy(&self.address)).map(TlsDialer::preferring_proxy);
-        let route = dialer.map(|dialer| Node::new(&self.address, self.endpoint.clone(), Some(dialer), self.ping_timeout_min));
-        Node { through_proxy: route.map(Arc::new), ..self }
+        Node { address: address.to_owned(), endpoint, dialer, ping_timeout_min, links, proxy_links: LinkPool::default() }
     }
 
     fn link(&self, is_bulk: bool) -> Link {
@@ -144,7 +121,7 @@ impl Client {
         let nodes = config.endpoints.iter().zip(endpoints);
         let nodes = nodes.map(|(address, (endpoint, dialer))| Node::new(address, endpoint, dialer, ping_timeout_min));
         Ok(Client {
-            nodes: nodes.map(Node::with_proxy_route).collect(),
+            nodes: nodes.collect(),
             choice: Arc::new(NodeChoice::new(config.endpoints.len())),
             credentials: Credentials::build(config.token.as_ref(), KnownTimelines::default())?,
             timeout: config.timeout,
@@ -155,7 +132,6 @@ impl Client {
             on_warning: None,
             edit_observer: None,
             lacks_read_folders: Arc::default(),
-            prefers_proxy: Arc::default(),
         })
     }
 
@@ -229,7 +205,7 @@ impl Client {
     /// request id, and neither retries nor limits time.
     #[must_use]
     pub fn service(&self) -> Service {
-        self.with_credentials(self.nodes[self.choice.preferred()].on_route(self.prefers_proxy()).link(false).channel)
+        self.with_credentials(self.nodes[self.choice.preferred()].link(false).channel)
     }
 
     pub(crate) fn timeout(&self) -> Duration {
@@ -243,7 +219,7 @@ impl Client {
     /// Makes a unary call, retrying until it succeeds, fails permanently or times out.
     pub(crate) async fn call<Q, A, F, S>(&self, message: Q, send: F) -> Result<A, ClientError>
     where
-        Q: Clone + prost::Message + 'static,
+        Q: Clone + prost::Message,
         A: Send + 'static,
         F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
@@ -259,7 +235,6 @@ impl Client {
     /// Opens a response stream. The timeout applies only to opening it.
     pub(crate) async fn open<Q, A, F, S>(&self, message: impl Fn() -> Q + Send, send: F) -> Result<OpenStream<A>, ClientError>
     where
-        Q: 'static,
         A: Send + 'static,
         F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
@@ -267,7 +242,7 @@ impl Client {
         let mut call = TypedCall { message, send, response: None };
         let timelines = self.credentials.timelines.clone();
         let generation = timelines.generation();
-        let (request_id, address, own) = self.send(TimeoutScope::StreamOpen, false, 0, &mut call).await?;
+        let Responder { request_id, address, timeline: own } = self.send(TimeoutScope::StreamOpen, false, 0, &mut call).await?;
         Ok(OpenStream {
             response: call.into_response(),
             request_id,
@@ -276,15 +251,14 @@ impl Client {
         })
     }
 
-    /// Tries the nodes in turn, on one route.
-    async fn send_with_failover(
+    /// Tries the nodes in turn.
+    async fn send(
         &self,
-        through_proxy: bool,
         scope: TimeoutScope,
         is_bulk: bool,
         bytes: usize,
         call: &mut dyn Call,
-    ) -> Outcome {
+    ) -> Result<Responder, ClientError> {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);
         let began = Instant::now();
         let mut deadline = began + self.timeout;
@@ -292,7 +266,7 @@ impl Client {
         let choice = self.choice.begin();
         for attempt in 0_u32.. {
             let index = (choice.first + attempt as usize) % self.nodes.len();
-            let node = self.nodes[index].on_route(through_proxy);
+            let node = &self.nodes[index];
             let attempt_deadline = deadline.max(Instant::now() + self.attempt_timeout);
             let request = request(request_id, scope, attempt_deadline);
             let Link { channel, state, speed } = node.link(is_bulk);
@@ -312,7 +286,8 @@ impl Client {
                         if let Some(handler) = &self.on_warning {
                             proto::warnings_in(&headers).iter().for_each(|warning| handler(warning));
                         }
-                        return Ok((request_id, node.address.clone(), self.credentials.timelines.observe(&headers)));
+                        let timeline = self.credentials.timelines.observe(&headers);
+                        return Ok(Responder { request_id, address: node.address.clone(), timeline });
                     }
                     Ok(Err(status)) if !retry::is_timeout(&status) => status,
                     Ok(Err(_)) | Err(_) => {
@@ -350,6 +325,13 @@ impl Client {
         }
         unreachable!("attempts end by an answer, a refusal or the deadline")
     }
+}
+
+/// The node that has answered a request.
+struct Responder {
+    request_id: Uuid,
+    address: String,
+    timeline: Option<Timeline>,
 }
 
 /// The kind of a failed attempt, from least to most informative.

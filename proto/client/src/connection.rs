@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use futures::{FutureExt, TryFutureExt, future::BoxFuture};
+use futures::{FutureExt, future::BoxFuture};
 use hyper_util::{client::legacy::connect::HttpConnector, rt::TokioIo};
 use proto::tls::{KIT_CA_HINT, KIT_CA_NAME};
 use proto_text::pem;
@@ -63,10 +63,6 @@ pub(crate) struct TlsDialer {
     name: ServerName<'static>,
     timeout: Duration,
     uses_system_roots: bool,
-    /// Whether the proxy is tried first, even if only `HTTPS_PROXY` names it.
-    prefers_proxy: bool,
-    /// Whether the newest connection goes through the proxy.
-    is_proxied: Arc<AtomicBool>,
 }
 
 impl TlsDialer {
@@ -120,26 +116,7 @@ impl TlsDialer {
         config.alpn_protocols.extend(hint);
         let bare = name.trim_start_matches('[').trim_end_matches(']');
         let name = ServerName::try_from(bare.to_owned()).map_err(|_| format!("{name} is not a valid host name"))?;
-        Ok(TlsDialer {
-            tls: TlsConnector::from(Arc::new(config)),
-            name,
-            timeout,
-            uses_system_roots: ca_pem.is_none(),
-            prefers_proxy: false,
-            is_proxied: Arc::default(),
-        })
-    }
-
-    /// The same dialer, which tries the proxy first.
-    pub(crate) fn preferring_proxy(&self) -> TlsDialer {
-        TlsDialer { prefers_proxy: true, is_proxied: Arc::default(), ..self.clone() }
-    }
-
-    /// Whether the connection to `node` is direct, and the proxy reaches the node too within `timeout`.
-    pub(crate) async fn has_unused_proxy(&self, node: &Uri, timeout: Duration) -> bool {
-        let proxy = Proxy::from_environment(node, self.connector());
-        let Some(proxy) = proxy.filter(|_| !self.is_proxied.load(Ordering::Relaxed)) else { return false };
-        self.handshake(proxy.tunnel(node.clone()).boxed(), Instant::now() + timeout).await.is_ok()
+        Ok(TlsDialer { tls: TlsConnector::from(Arc::new(config)), name, timeout, uses_system_roots: ca_pem.is_none() })
     }
 
     fn connector(&self) -> HttpConnector<Names> {
@@ -154,12 +131,11 @@ impl TlsDialer {
         let deadline = Instant::now() + self.timeout;
         let is_reached = AtomicBool::new(false);
         let tcp = dial(http, to.clone()).inspect(|stream| is_reached.store(stream.is_ok(), Ordering::Relaxed));
-        let direct = self.handshake(tcp.boxed(), deadline).inspect_ok(|_| self.is_proxied.store(false, Ordering::Relaxed));
+        let direct = self.handshake(tcp.boxed(), deadline);
         let Some(proxy) = &proxy else { return direct.await.map_err(|failed| failed.0) };
         let proxied = self.handshake(proxy.tunnel(to).boxed(), deadline);
-        let proxied = proxied.inspect_ok(|_| self.is_proxied.store(true, Ordering::Relaxed));
         let fallback_delay = tokio::time::sleep(TCP_TIMEOUT.min(self.timeout / 2));
-        let connected = if proxy.is_preferred || self.prefers_proxy {
+        let connected = if proxy.is_preferred {
             with_fallback(proxied, fallback_delay, direct).await
         } else {
             let head_start = async {

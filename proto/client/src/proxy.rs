@@ -1,7 +1,7 @@
 //! Connections through the forward proxy that `HTTPS_PROXY` names.
 //!
 //! Many machines set the variable only for the internet, and their tokens may be bound to their own address. So the proxy is the fallback,
-//! unless `HOLDFAST_PROXY` names it, or access depends on its address (`client/other_route.rs`). TLS runs from the client to the node on both routes.
+//! unless `HOLDFAST_PROXY` names it. TLS runs from the client to the node on both routes.
 
 use std::{error::Error, pin::pin, time::Duration};
 

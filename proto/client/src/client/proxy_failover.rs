@@ -65,7 +65,7 @@ impl Client {
         let choice = self.choice.begin();
         for attempt in 1_u32.. {
             let index = (choice.first + attempt as usize - 1) % self.nodes.len();
-            let node = self.nodes[index].on_route(self.prefers_proxy());
+            let node = &self.nodes[index];
             let has_others = (attempt as usize) < self.nodes.len();
             // Each attempt is a use of its own, so it must not be taken for a repetition of an earlier one.
             let request_id = Uuid::from_u128(first_id.as_u128().wrapping_add((attempt - 1).into()));
