@@ -116,7 +116,6 @@ mod tests {
             code,
             message,
             hint: None,
-            case: None,
             request_id: Uuid::nil(),
             endpoint,
             attempts: 1,

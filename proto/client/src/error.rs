@@ -20,9 +20,6 @@ pub struct ClientError {
     pub message: String,
     /// The cluster's suggested fix, if any (metadata `holdfast-hint`).
     pub hint: Option<String>,
-    /// The exact cause, such as `missing-policy`, or else the error code, such as `not-found`. It may change between releases: act on
-    /// [`reason`](ClientError::reason) instead.
-    pub case: Option<Box<str>>,
     /// The call's request id, as recorded in the journal (audit log).
     pub request_id: Uuid,
     /// The address of the node that the error came from.
@@ -69,19 +66,10 @@ impl ClientError {
             code => code,
         };
         let transport = cause.map(|cause| TransportFailure::of(cause, endpoint));
-        let case = match transport {
-            Some(TransportFailure::UnknownCa) => Some("unknown-ca".to_owned()),
-            Some(TransportFailure::Certificate) => Some("certificate".to_owned()),
-            Some(TransportFailure::Other) => None,
-            None => {
-                metadata_text(status.metadata(), "holdfast-case").or_else(|| metadata_text(status.metadata(), "holdfast-reason"))
-            }
-        };
         ClientError {
             code,
             message,
             hint: metadata_text(status.metadata(), "holdfast-hint"),
-            case: case.map(Box::from),
             request_id,
             endpoint: endpoint.to_owned(),
             attempts,
