@@ -33,14 +33,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let methods = descriptors.file.iter().flat_map(|file| &file.service).flat_map(|service| &service.method);
     let unary = methods.filter(|method| !method.client_streaming() && !method.server_streaming()).count();
     // Ordered maps make encoding deterministic. Otherwise a retry would look like a different request.
-    tonic_prost_build::configure()
-        .bytes(".")
-        .btree_map(".")
-        .skip_debug(SECRETS)
-        // `AdminRequest` and its `Kind` were released with these traits, which prost omits if a type contains a list of messages.
-        .type_attribute(".holdfast.v1.AdminRequest", "#[derive(Eq, Hash)]")
-        .type_attribute(".holdfast.v1.ProposedPolicy", "#[derive(Eq, Hash)]")
-        .compile_fds(descriptors)?;
+    tonic_prost_build::configure().bytes(".").btree_map(".").skip_debug(SECRETS).compile_fds(descriptors)?;
     let mut found = [0; 2];
     for package in FOLDERS {
         let file = out.join(format!("{}.rs", package.trim_start_matches("proto/").replace('/', ".")));

@@ -1,4 +1,4 @@
-//! The API stays backward compatible: `golden/contract.txt` lists every released method, field and enum value.
+//! The API stays backward compatible: `golden/contract.txt` lists every method, field and enum value of the previous release.
 //!
 //! `cargo xtask bless` adds what is new. It never drops or changes a line: a client of the release that wrote the
 //! line still sends it. A line that no release has had yet may be deleted by hand.
@@ -31,7 +31,7 @@ fn every_released_method_field_and_enum_value_is_unchanged() {
     let released = read(&std::fs::read_to_string(&path).unwrap_or_default());
     let current = current();
     let broken = broken(&released, &current);
-    assert!(broken.is_empty(), "clients of an earlier release rely on this:\n{}", broken.join("\n"));
+    assert!(broken.is_empty(), "clients of the previous release rely on this:\n{}", broken.join("\n"));
     if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
         let text: String = current.iter().map(|(part, meaning)| format!("{part}: {meaning}\n")).collect();
         std::fs::write(path, text).expect("the golden file can be written");

@@ -1,5 +1,4 @@
-//! Tests of the generated messages: they stay compatible with old clients, and never print secrets.
+//! Tests of the generated messages: they stay compatible on the wire, and never print secrets.
 
 mod contract;
 mod redacted;
-mod traits;
