@@ -1,11 +1,10 @@
 //! How a client tells a node which of its certificates it can verify.
 //!
-//! The hints are ALPN names that a client offers after its real protocol. No server selects them, so older nodes and proxies ignore them.
+//! The hints are ALPN names that a client offers after its real protocol. No server selects them, so proxies ignore them.
 
 /// The common name of every CA that a kit generates begins with this.
 pub const KIT_CA_NAME: &str = "holdfast cluster authority";
-/// The text by which a health indicator reports that the client-facing certificate was not issued by the kit. The CLI up to
-/// 0.5.0 matches on it.
+/// The text by which a health indicator reports that the client-facing certificate was not issued by the kit.
 pub const FROM_ANOTHER_CA: &str = "is from another CA";
 /// The client trusts only a kit's CA, and would reject the public certificate.
 pub const KIT_CA_HINT: &[u8] = b"holdfast-kit-ca";

@@ -22,7 +22,6 @@ mod help;
 mod http_client;
 mod input;
 mod journal;
-mod legacy_text;
 mod masking;
 mod node_files;
 mod nodes;

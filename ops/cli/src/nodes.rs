@@ -3,7 +3,7 @@
 
 mod discovery;
 
-use std::{convert::Infallible, fmt, str::FromStr};
+use std::{fmt, str::FromStr};
 
 use proto_client::{Client, ClientError, v1};
 
@@ -22,9 +22,9 @@ pub(crate) enum NodeName {
 }
 
 impl FromStr for NodeName {
-    type Err = Infallible;
+    type Err = !;
 
-    fn from_str(text: &str) -> Result<NodeName, Infallible> {
+    fn from_str(text: &str) -> Result<NodeName, !> {
         Ok(numbers::parse_id(text).map_or_else(|_| NodeName::Address(text.to_owned()), NodeName::Id))
     }
 }
@@ -43,16 +43,6 @@ impl Node {
     /// A client whose calls go to this node.
     pub(crate) fn client(&self) -> Result<&Client, Failure> {
         self.client.as_ref().map_err(|error| Failure::from_rpc(&format!("reach {self}"), error))
-    }
-
-    /// Fails if the response came from another node. Older releases do not forward requests, so behind a load balancer any node
-    /// may respond.
-    pub(crate) fn check_answered_by(&self, id: u64) -> Result<(), Failure> {
-        if self.id == Some(id) {
-            return Ok(());
-        }
-        let why = format!("node {id} answered instead: an older release is reachable only at its own address");
-        Err(Failure::new(Exit::Unavailable, format!("cannot reach {self}"), why))
     }
 
     /// The columns NODE and ADDRESS of a table.
@@ -76,7 +66,7 @@ pub(crate) fn names<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> String {
     nodes.into_iter().map(Node::to_string).collect::<Vec<_>>().join(", ")
 }
 
-const UNLISTED: &str = "no node has listed the members (older releases need a quorum and the cluster capability for that)";
+const UNLISTED: &str = "no node has listed the members";
 
 /// Returns every member. The second value is an error if the list may be incomplete; the caller returns it after acting on the
 /// nodes that were found.
@@ -135,11 +125,6 @@ pub(crate) async fn find(session: &Session, name: &NodeName) -> Result<Node, Fai
             "give one of their ids, or give --addr",
         ));
     };
-    if !node.has_own_address && discovery.has_older_release().await {
-        let why = "some nodes run an older release, and would handle the request themselves instead of forwarding it";
-        return Err(Failure::new(Exit::Conflict, format!("cannot reach {node} through {}", node.address), why)
-            .hint("give the node's own address as both --addr and --node"));
-    }
     Ok(node.clone())
 }
 

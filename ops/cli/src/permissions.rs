@@ -31,8 +31,8 @@ pub(crate) async fn test_permissions(
     checks: Vec<(&str, &str)>,
 ) -> Result<Vec<bool>, Failure> {
     match test_in_batches(client, environment, &checks).await {
-        // Fall back to one request per path. Nodes up to 0.4.0 have no batch call, and one invalid path fails a whole batch.
-        Err(error) if error.code == Code::Unimplemented || is_refusal(&error) => {}
+        // Fall back to one request per path, because one invalid path fails a whole batch.
+        Err(error) if is_refusal(&error) => {}
         results => return results.context(|| "check your permissions".to_owned()),
     }
     let results = stream::iter(checks).map(|(path, capability)| has_permission(client, environment, path, capability));
@@ -41,12 +41,8 @@ pub(crate) async fn test_permissions(
 
 /// Whether the caller may list anything below a folder, which is empty or ends in `/`.
 pub(crate) async fn may_list_below(client: &Client, environment: &str, folder: &str) -> Result<bool, Failure> {
-    match test_many(client, environment, "list", &[folder]).await {
-        Err(error) if error.code == Code::Unimplemented => {
-            Ok(listable_environments(client).await?.iter().any(|(other, is_listable)| *is_listable && other.name == environment))
-        }
-        response => Ok(none_if_refused(response)?.is_some_and(|allowed| !allowed.is_empty())),
-    }
+    let response = test_many(client, environment, "list", &[folder]).await;
+    Ok(none_if_refused(response)?.is_some_and(|allowed| !allowed.is_empty()))
 }
 
 /// All environments, each with whether one of the caller's rules allows listing something in it.

@@ -17,7 +17,7 @@ pub(crate) fn is_path_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || "/-_.@:=,+~".contains(character)
 }
 
-/// Adds the trailing slash to a prefix: `app` means `app/`. Current nodes do this themselves, but earlier releases do not.
+/// Adds the trailing slash to a prefix: `app` means `app/`.
 pub(crate) fn folder(prefix: &str) -> String {
     if prefix.is_empty() || prefix.ends_with('/') { prefix.to_owned() } else { format!("{prefix}/") }
 }

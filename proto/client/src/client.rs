@@ -6,7 +6,7 @@ mod proxy_failover;
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, PoisonError, atomic::AtomicBool},
+    sync::{Arc, Mutex, PoisonError},
     time::Duration,
 };
 
@@ -60,8 +60,6 @@ pub struct Client {
     target: Option<u64>,
     on_warning: Option<WarningHandler>,
     edit_observer: Option<Arc<dyn EditObserver>>,
-    /// Whether a node has answered `ReadFolders` with `Unimplemented`.
-    pub(crate) lacks_read_folders: Arc<AtomicBool>,
 }
 
 type WarningHandler = Arc<dyn Fn(&str) + Send + Sync>;
@@ -131,7 +129,6 @@ impl Client {
             target: None,
             on_warning: None,
             edit_observer: None,
-            lacks_read_folders: Arc::default(),
         })
     }
 
@@ -184,8 +181,8 @@ impl Client {
         Client { credentials: Credentials { timelines, ..self.credentials.clone() }, ..self.clone() }
     }
 
-    /// Returns a clone that has member `id` handle every call: any other node forwards them. A node of an older release handles a
-    /// call itself, which is reported as [`Code::Unimplemented`].
+    /// Returns a clone that has member `id` handle every call: any other node forwards them. A call fails with
+    /// [`Code::FailedPrecondition`] if its response does not name the member, as behind a proxy that removes headers.
     #[must_use]
     pub fn for_node(&self, id: u64) -> Client {
         Client { target: Some(id), ..self.clone() }
@@ -278,7 +275,7 @@ impl Client {
                 biased;
                 result = tokio::time::timeout_at(attempt_deadline, call.send(service, request)) => match result {
                     Ok(Ok(headers)) if self.target.is_some() && !headers.contains_key(proto::NODE_METADATA) => {
-                        Status::unimplemented("a node of an older release handled the request instead of forwarding it")
+                        Status::failed_precondition("another node may have handled the request: check that proxies pass on the header holdfast-node")
                     }
                     Ok(Ok(headers)) => {
                         upload.record_response();

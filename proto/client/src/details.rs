@@ -4,14 +4,12 @@ use proto::v1;
 use proto_reason::{CODE_METADATA, FIELDS_METADATA, Fields, Kind, Reason, fields_from_header};
 use tonic::{Status, metadata::MetadataMap};
 
-use crate::{error_text::TransportFailure, legacy_text};
+use crate::error_text::TransportFailure;
 
 /// The metadata key with the word of a rejection's [`Kind`].
 const KIND_METADATA: &str = "holdfast-reason";
 
 /// The code and the fields of an error. Act on these, and never on the message, whose wording may change.
-///
-/// Servers up to 0.5.0 send neither. The client recovers the reasons that it can, and leaves unknown fields empty or 0.
 #[derive(Clone, Debug, Default)]
 pub struct ErrorDetails {
     code: Option<String>,
@@ -25,32 +23,24 @@ impl ErrorDetails {
     /// The details of a failed batch item.
     #[must_use]
     pub fn from_refusal(refusal: &v1::Refusal) -> ErrorDetails {
-        if refusal.reason_code.is_empty() {
-            return ErrorDetails::recovered(legacy_text::from_refusal(refusal), None);
-        }
-        let fields = fields_from_header(&refusal.fields);
-        ErrorDetails { code: Some(refusal.reason_code.clone()), fields, ..ErrorDetails::default() }
+        let code = Some(refusal.reason_code.clone()).filter(|code| !code.is_empty());
+        ErrorDetails { code, fields: fields_from_header(&refusal.fields), ..ErrorDetails::default() }
     }
 
     /// The details of a status that a node returned, such as the error of a raw call.
     #[must_use]
     pub fn from_status(status: &Status) -> ErrorDetails {
         let metadata = status.metadata();
-        let kind_word = metadata_text(metadata, KIND_METADATA);
-        let Some(code) = metadata_text(metadata, CODE_METADATA) else {
-            return ErrorDetails::recovered(legacy_text::from_status(status), kind_word);
-        };
-        let fields = metadata_text(metadata, FIELDS_METADATA).map(|header| fields_from_header(&header)).unwrap_or_default();
-        ErrorDetails { code: Some(code), fields, kind_word, transport: None }
+        ErrorDetails {
+            code: metadata_text(metadata, CODE_METADATA),
+            fields: metadata_text(metadata, FIELDS_METADATA).map_or_default(|header| fields_from_header(&header)),
+            kind_word: metadata_text(metadata, KIND_METADATA),
+            transport: None,
+        }
     }
 
     pub(crate) fn from_transport(failure: TransportFailure) -> ErrorDetails {
         ErrorDetails { transport: Some(failure), ..ErrorDetails::default() }
-    }
-
-    fn recovered(reason: Option<Reason>, kind_word: Option<String>) -> ErrorDetails {
-        let code = reason.as_ref().map(|reason| reason.code().to_owned()).or_else(|| kind_word.clone());
-        ErrorDetails { code, fields: reason.as_ref().map(Reason::fields).unwrap_or_default(), kind_word, transport: None }
     }
 
     /// The stable code: that of a [`Reason`], such as `secret-version`, or else a broader word, such as `not-found`.

@@ -1,10 +1,9 @@
-//! Lists and reads folders in one round trip, or in two with a server of release 0.5.0 or older.
+//! Lists and reads folders in one round trip.
 
-use std::{fmt, sync::atomic::Ordering};
+use std::fmt;
 
 use prost::Message;
 use proto::v1;
-use tonic::Code;
 
 use crate::{bulk::into_result, error::ClientError, services::Secrets};
 
@@ -57,14 +56,19 @@ impl Secrets<'_> {
         Ok(listing)
     }
 
-    /// The complete listing of each folder, with the values that one `ReadFolders` call returns. An older server returns none. Read
-    /// the others with [`read_all`](Secrets::read_all). `list_rest` is always set.
+    /// The complete listing of each folder, with the values that one `ReadFolders` call returns. Read the others with
+    /// [`read_all`](Secrets::read_all). `list_rest` is always set.
     ///
     /// # Errors
     /// When the cluster refuses a listing, or no node answers in time.
     pub async fn list_with_values(&self, request: v1::ReadFoldersRequest) -> Result<Vec<FolderListing>, ClientError> {
         let request = v1::ReadFoldersRequest { list_rest: true, ..request };
-        let response = self.try_read_folders(&request).await?.unwrap_or_default();
+        // A request that exceeds the limits gets a plain listing of each folder.
+        let response = if is_within_limits(&request) {
+            self.read_folders(request.clone()).await?
+        } else {
+            v1::ReadFoldersResponse::default()
+        };
         let mut pages = response.folders.into_iter();
         let mut listings = Vec::new();
         for query in request.folders {
@@ -94,21 +98,10 @@ impl Secrets<'_> {
         }
         Ok(listings)
     }
+}
 
-    /// Returns `None` if the server lacks the method, or the request exceeds its limits.
-    async fn try_read_folders(&self, request: &v1::ReadFoldersRequest) -> Result<Option<v1::ReadFoldersResponse>, ClientError> {
-        let fits = (1..=FOLDERS_MAX).contains(&request.folders.len())
-            && request.skip_names.len() <= SKIP_NAMES_MAX
-            && request.encoded_len() <= REQUEST_BYTES_MAX;
-        if !fits || self.0.lacks_read_folders.load(Ordering::Relaxed) {
-            return Ok(None);
-        }
-        match self.read_folders(request.clone()).await {
-            Err(error) if error.code == Code::Unimplemented => {
-                self.0.lacks_read_folders.store(true, Ordering::Relaxed);
-                Ok(None)
-            }
-            response => response.map(Some),
-        }
-    }
+fn is_within_limits(request: &v1::ReadFoldersRequest) -> bool {
+    (1..=FOLDERS_MAX).contains(&request.folders.len())
+        && request.skip_names.len() <= SKIP_NAMES_MAX
+        && request.encoded_len() <= REQUEST_BYTES_MAX
 }

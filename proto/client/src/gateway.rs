@@ -15,16 +15,19 @@ use tonic::{
 };
 use tower::Service;
 
-use crate::{legacy_text, retry::OUTCOME_UNKNOWN};
+use crate::retry::OUTCOME_UNKNOWN;
 
-/// The methods that applications need to keep receiving secrets. Every release implements them and adds `holdfast-reason` to its
+/// The methods that applications need to keep receiving secrets. A node implements them, and adds `holdfast-code` to its
 /// denials, so a denial without Holdfast metadata comes from a proxy.
-const DELIVERY_METHODS: [&str; 11] = [
+const DELIVERY_METHODS: [&str; 14] = [
     "Secrets/Get",
     "Secrets/GetMany",
+    "Secrets/ReadFolders",
     "Secrets/List",
+    "Secrets/FindNames",
     "Secrets/History",
     "Secrets/Watch",
+    "Secrets/WatchPaths",
     "Environments/List",
     "Tokens/LookupSelf",
     "Tokens/Renew",
@@ -50,11 +53,7 @@ impl Service<Request<Body>> for GatewayFilter {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let method = request.uri().path().trim_start_matches("/holdfast.v1.");
-        let filter: Filter = match method {
-            "Secrets/ReadFolders" => map_denial_to_unimplemented,
-            _ if DELIVERY_METHODS.contains(&method) => map_page_or_status,
-            _ => map_page,
-        };
+        let filter: Filter = if DELIVERY_METHODS.contains(&method) { map_page_or_status } else { map_page };
         self.0.call(request).map_ok(filter)
     }
 }
@@ -85,24 +84,14 @@ fn map_page_or_status(response: Response<Body>) -> Response<Body> {
     }
 }
 
-/// For a method that older servers lack and that a proxy's rules may not list. The client falls back to delivery methods, whose
-/// responses tell an older node from a proxy without a route.
-fn map_denial_to_unimplemented(response: Response<Body>) -> Response<Body> {
-    if proxy_denial(&response).is_some() || matches!(response.status().as_u16(), 401 | 403 | 404) {
-        return Status::unimplemented("a proxy or an older node did not accept the method").into_http();
-    }
-    map_page(response)
-}
-
 /// Proxies such as Envoy send their 401, 403 and 404 as a gRPC status. Only a response that came through a proxy has a `server` header.
 fn proxy_denial(response: &Response<Body>) -> Option<Code> {
     let headers = response.headers();
     if !headers.contains_key(header::SERVER) || headers.keys().any(|name| name.as_str().starts_with("holdfast-")) {
         return None;
     }
-    let status = Status::from_header_map(headers)?;
-    let is_denial = matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied | Code::Unimplemented);
-    (is_denial && !legacy_text::is_unauthenticated_too_large(status.message())).then_some(status.code())
+    let code = Status::from_header_map(headers)?.code();
+    matches!(code, Code::Unauthenticated | Code::PermissionDenied | Code::Unimplemented).then_some(code)
 }
 
 fn not_from_a_node(answer: &str) -> Status {

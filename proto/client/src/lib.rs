@@ -34,7 +34,6 @@ mod error;
 mod error_text;
 mod folders;
 mod gateway;
-mod legacy_text;
 mod link_speed;
 mod node_choice;
 mod ping_finder;
@@ -63,7 +62,6 @@ pub use crate::{
     error::ClientError,
     error_text::{TransportFailure, of as describe_failure},
     folders::{FolderListing, ListedSecret},
-    legacy_text::{is_unknown_ca, names_overload},
     proxy_call::ProxyBody,
     retry::{Attempt, is_overload_code, with_retries},
     services::*,

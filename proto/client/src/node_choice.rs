@@ -1,6 +1,6 @@
 //! Which node a call goes to first.
 //!
-//! A client stays with the node that answered last. Servers that send the `holdfast-leader` header allow two refinements: with few calls in
+//! A client stays with the node that answered last. The header `holdfast-leader` allows two refinements: with few calls in
 //! flight the client moves to the leader, which saves a hop, and it spreads further calls over all nodes, which share the work of TLS and
 //! decryption.
 

@@ -29,12 +29,11 @@ macro_rules! service {
                 /// # Errors
                 /// When the cluster refuses, or nobody answers in time.
                 pub async fn $method(&self, request: v1::$request) -> Result<v1::$response, ClientError> {
-                    if let Some(method) = self.0.observed_edit(stringify!($generated), stringify!($method)) {
+                    if let Some(edit) = self.0.observed_edit(stringify!($generated), stringify!($method)) {
                         let mut answer = v1::$response::default();
                         let mut decode = |payload: &[u8]| prost::Message::merge(&mut answer, payload).is_ok();
-                        if self.0.apply_edit(method, prost::Message::encode_to_vec(&request), &mut decode).await? {
-                            return Ok(answer);
-                        }
+                        edit.apply(prost::Message::encode_to_vec(&request), &mut decode).await?;
+                        return Ok(answer);
                     }
                     let send = |service, request| async move { $raw(service).$method(request).await };
                     self.0.call(request, send).await

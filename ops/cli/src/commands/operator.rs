@@ -156,8 +156,7 @@ async fn fetch_statuses(nodes: &[Node]) -> Vec<NodeStatus> {
 
 async fn seal_status(node: &Node) -> Result<v1::SealStatusResponse, Failure> {
     let response = node.client()?.with_timeout(STATUS_TIMEOUT).seal().status(v1::SealStatusRequest {}).await;
-    let status = response.context(|| format!("get the seal status of {node}"))?;
-    node.check_answered_by(status.node_id).map(|()| status)
+    response.context(|| format!("get the seal status of {node}"))
 }
 
 async fn status(session: &Session, only: Option<&NodeName>) -> Result<(), Failure> {
@@ -270,8 +269,7 @@ async fn seal(session: &Session, only: Option<&NodeName>) -> Result<(), Failure>
 }
 
 async fn seal_node(node: &Node) -> Result<(), Failure> {
-    let status = node.client()?.seal().seal(v1::SealRequest {}).await.context(|| format!("seal {node}"))?;
-    node.check_answered_by(status.node_id)
+    node.client()?.seal().seal(v1::SealRequest {}).await.map(drop).context(|| format!("seal {node}"))
 }
 
 async fn adopt(

@@ -59,13 +59,8 @@ async fn fetch(client: &Client, include_ended: bool) -> Result<Vec<v1::Measure>,
 }
 
 async fn fetch_for_person(client: &Client, name: &str) -> Result<Vec<v1::Measure>, Failure> {
-    match client.protection().list_of_person(v1::ListPersonMeasuresRequest { principal: name.to_owned() }).await {
-        // Older nodes cannot look up measures by person, so filter the full list by principal.
-        Err(error) if error.code == tonic::Code::Unimplemented => {
-            Ok(fetch(client, false).await?.into_iter().filter(|measure| measure.principal == name).collect())
-        }
-        listed => Ok(listed.context(|| format!("list the protective measures of {name}"))?.measures),
-    }
+    let listed = client.protection().list_of_person(v1::ListPersonMeasuresRequest { principal: name.to_owned() }).await;
+    Ok(listed.context(|| format!("list the protective measures of {name}"))?.measures)
 }
 
 async fn list(session: &Session, all: bool) -> Result<(), Failure> {

@@ -161,7 +161,8 @@ async fn create(
     let parent = wanted.apply(&client, &mut request).await?;
     let principal = request.principal.clone();
     let response = client.tokens().create(request).await.context(|| format!("create a token for {principal}"));
-    let response = if let Some(parent) = &parent { scope::check(response, parent)? } else { response? };
+    let response =
+        if let Some(parent) = &parent { response.map_err(|failure| scope::with_hint(failure, parent))? } else { response? };
     response.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
     if let Some(wrapped) = response.wrapped {
         return super::unwrap::print_wrap_token(session, wrapped);

@@ -138,8 +138,7 @@ impl Watcher {
             let request = v1::HistoryRequest { environment: id.environment.clone(), path: id.path.clone() };
             match client.secrets().history(request).await.context(|| format!("watch {}", id.path)) {
                 Err(failure) if failure.exit == Exit::Denied => {
-                    return Err(failure
-                        .hint("with an older server or over 1,000 secrets, watching needs `list` on the path, besides `read`"));
+                    return Err(failure.hint("with over 1,000 secrets, watching needs `list` on the path, besides `read`"));
                 }
                 // An optional secret need not exist.
                 Err(failure) if failure.exit != Exit::NotFound => return Err(failure),
@@ -175,7 +174,7 @@ async fn watch_paths(client: &Client, read_set: &ReadSet, environment: &str, aft
     let request = v1::WatchPathsRequest { environment: environment.to_owned(), paths, after_index, prefix };
     match client.secrets().watch_paths(request).await {
         // One denied path fails this whole request, whereas a prefix watch just omits it.
-        Err(error) if matches!(error.code, Code::Unimplemented | Code::PermissionDenied | Code::InvalidArgument) => None,
+        Err(error) if matches!(error.code, Code::PermissionDenied | Code::InvalidArgument) => None,
         opened => Some(opened),
     }
 }

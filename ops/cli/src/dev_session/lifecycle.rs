@@ -34,9 +34,12 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
     let parent = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "start a session".to_owned())?;
     // Listing other policies in the project's file must not get around a rule against caching.
     let is_cache_denied = !project.policies.is_empty() && cache::permission(&client, &project.environment).await? == Some(false);
-    let (policies, roles) =
+    let (mut policies, roles) =
         if project.policies.is_empty() { (parent.policies, parent.roles) } else { (project.policies.clone(), Vec::new()) };
-    let has_groups = project.policies.is_empty() && !parent.identity_policies.is_empty();
+    if project.policies.is_empty() && !parent.identity_policies.is_empty() {
+        // The token is linked to the user's entity instead of getting a copy of its policies, so it loses any that the user loses.
+        policies.push("(entity)".to_owned());
+    }
     // The name root is reserved for tokens with the policy root.
     let is_limited_root = parent.principal == "root" && !policies.iter().any(|policy| policy == "root");
     let request = v1::CreateTokenRequest {
@@ -48,7 +51,8 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
         environments: vec![project.environment.clone()],
         ..Default::default()
     };
-    let response = create_token(&client, request, has_groups).await.map_err(add_permission_hint)?;
+    let response = client.tokens().create(request).await.context(|| "create the session's token".to_owned());
+    let response = response.map_err(add_permission_hint)?;
     let details = response.details.unwrap_or_default();
     let record = Record {
         root: project.root.clone(),
@@ -70,23 +74,6 @@ pub(crate) async fn begin(user: &Session, project: &Project) -> Result<DevSessio
         user.out.warn(&format!("cannot start the process that wipes the session at its expiry: {error}"));
     }
     Ok(session)
-}
-
-/// Creates the session's token. With `has_groups`, it is linked to the user's entity instead of getting a copy of the entity's
-/// policies, so that it loses any policy that the user loses.
-async fn create_token(
-    client: &proto_client::Client,
-    request: v1::CreateTokenRequest,
-    has_groups: bool,
-) -> Result<v1::CreateTokenResponse, Failure> {
-    let mut shared = request.clone();
-    shared.policies.extend(has_groups.then(|| "(entity)".to_owned()));
-    let response = match client.tokens().create(shared).await {
-        // Older servers reject the `(entity)` pseudo-policy, so retry without it.
-        Err(error) if has_groups && error.code == tonic::Code::InvalidArgument => client.tokens().create(request).await,
-        response => response,
-    };
-    response.context(|| "create the session's token".to_owned())
 }
 
 fn add_permission_hint(failure: Failure) -> Failure {

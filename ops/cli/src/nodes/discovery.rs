@@ -4,7 +4,6 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use proto_client::{Client, ClientError, v1};
-use tonic::Code;
 
 use super::Node;
 use crate::{exit::Failure, settings::Session};
@@ -25,7 +24,6 @@ pub(super) struct Discovery<'a> {
 #[derive(Clone)]
 struct Report {
     address: String,
-    can_forward: bool,
     response: v1::MembersResponse,
 }
 
@@ -56,50 +54,29 @@ impl<'a> Discovery<'a> {
         let nodes = self.endpoints.iter().zip(responses).map(|((address, client), report)| {
             let owner = self.id_at(address);
             let id = report.as_ref().map_or(owner, |report| Some(report.response.node_id));
-            let client =
-                report.map(|report| if report.can_forward { client.for_node(report.response.node_id) } else { client.clone() });
+            let client = report.map(|report| client.for_node(report.response.node_id));
             Node { id, address: address.clone(), has_own_address: id.is_some() && id == owner, client }
         });
         self.nodes = nodes.collect();
     }
 
     async fn query(&self, address: &str, client: Client) -> Result<Report, ClientError> {
-        let address = address.to_owned();
-        match client.seal().members(self.request.clone()).await {
-            Err(error) if is_older_release(&error) => {
-                Ok(Report { address, can_forward: false, response: self.query_legacy(&client).await? })
-            }
-            response => Ok(Report { address, can_forward: true, response: response? }),
-        }
-    }
-
-    async fn query_legacy(&self, client: &Client) -> Result<v1::MembersResponse, ClientError> {
-        let seal = client.seal().status(v1::SealStatusRequest {}).await?;
-        // Only an unsealed node reports its version, and only for a valid token.
-        let status = if seal.version.is_empty() { None } else { client.cluster().status(v1::StatusRequest {}).await.ok() };
-        let members = status.map(|status| status.members).unwrap_or_default();
-        let owner =
-            |address: &String| members.iter().find(|member| member.client_address == *address).map_or(0, |member| member.node_id);
-        Ok(v1::MembersResponse {
-            node_id: seal.node_id,
-            member_ids: members.iter().map(|member| member.node_id).collect(),
-            current: !members.is_empty(),
-            address_ids: self.request.addresses.iter().map(owner).collect(),
-        })
+        let response = client.seal().members(self.request.clone()).await?;
+        Ok(Report { address: address.to_owned(), response })
     }
 
     /// Adds the members that no configured address leads to, so that `nodes` has each member exactly once.
     pub(super) async fn add_other_members(&mut self) -> Result<(), Failure> {
-        let Some(entry) = self.reports.iter().max_by_key(|report| (report.can_forward, report.response.current)).cloned() else {
+        let Some(entry) = self.reports.iter().max_by_key(|report| report.response.current).cloned() else {
             return Ok(());
         };
         let client = self.session.client_for(std::slice::from_ref(&entry.address)).await?;
         // A sealed or isolated node may have missed a change of membership.
-        if entry.can_forward && !self.reports.iter().any(|report| report.response.current) {
+        if !self.reports.iter().any(|report| report.response.current) {
             let others = join_all(self.missing().into_iter().map(|id| fetch_members(client.for_node(id)))).await;
             self.members = merge_members(self.reports.iter().map(|report| &report.response).chain(others.iter().flatten()));
         }
-        for node in self.nodes.iter_mut().filter(|node| entry.can_forward && node.client.is_err()) {
+        for node in self.nodes.iter_mut().filter(|node| node.client.is_err()) {
             if let Some(id) = node.id {
                 node.client = Ok(self.session.client_for(&[entry.address.clone(), node.address.clone()]).await?.for_node(id));
             }
@@ -135,12 +112,6 @@ impl<'a> Discovery<'a> {
         let index = self.request.addresses.iter().position(|queried| *queried == address)?;
         self.reports.iter().filter_map(|report| report.response.address_ids.get(index).copied()).find(|id| *id != 0)
     }
-
-    pub(super) async fn has_older_release(&self) -> bool {
-        let responses = join_all(self.nodes.iter().filter_map(|node| node.client.clone().ok()).map(fetch_members)).await;
-        self.reports.iter().any(|report| !report.can_forward)
-            || responses.iter().any(|response| response.as_ref().is_err_and(is_older_release))
-    }
 }
 
 pub(super) async fn fetch_members(client: Client) -> Result<v1::MembersResponse, ClientError> {
@@ -152,10 +123,6 @@ fn merge_members<'a>(responses: impl Iterator<Item = &'a v1::MembersResponse>) -
     let (current, outdated): (Vec<_>, Vec<_>) = responses.partition(|response| response.current);
     let best = if current.is_empty() { outdated } else { current };
     best.into_iter().flat_map(|response| response.member_ids.iter().copied()).collect()
-}
-
-fn is_older_release(error: &ClientError) -> bool {
-    error.code == Code::Unimplemented
 }
 
 pub(super) fn host_and_port(address: &str) -> String {

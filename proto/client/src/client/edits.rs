@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use proto::{edits::OBJECTS, v1};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use crate::{client::Client, error::ClientError};
 
@@ -14,7 +14,7 @@ pub trait EditObserver: Send + Sync {
         v1::EditOptions::default()
     }
 
-    /// Whether to apply an edit that needs confirmation. Otherwise the call fails with [`Code::Cancelled`].
+    /// Whether to apply an edit that needs confirmation. Otherwise the call fails with [`Code::Cancelled`](tonic::Code::Cancelled).
     fn confirm(&self, _report: &v1::EditReport) -> bool {
         false
     }
@@ -34,8 +34,7 @@ impl Client {
     }
 
     /// Returns a clone that sends writes and deletions of configuration objects through `Edits.Apply`. Other calls, such as
-    /// writes of secrets, are not affected, even by a dry run. A node of an older release applies an edit without a report, and
-    /// refuses a dry run.
+    /// writes of secrets, are not affected, even by a dry run.
     #[must_use]
     pub fn with_edit_observer(&self, observer: Arc<dyn EditObserver>) -> Client {
         Client { edit_observer: Some(observer), ..self.clone() }
@@ -57,40 +56,39 @@ impl Client {
         }
     }
 
-    /// The RPC name of a generated client's method, if it is an edit and this client has an observer.
-    pub(crate) fn observed_edit(&self, client: &str, method: &str) -> Option<&'static str> {
-        self.edit_observer.as_ref()?;
+    /// `None` unless this method of a generated client is an edit, and this client has an observer.
+    pub(crate) fn observed_edit(&self, client: &str, method: &str) -> Option<ObservedEdit<'_>> {
+        let observer = self.edit_observer.as_deref()?;
         let name = format!("{}.{}", client.strip_suffix("Client")?, method.replace('_', ""));
-        OBJECTS.iter().flat_map(|object| object.edits()).find(|known| known.eq_ignore_ascii_case(&name))
+        let method = OBJECTS.iter().flat_map(|object| object.edits()).find(|known| known.eq_ignore_ascii_case(&name))?;
+        Some(ObservedEdit { client: self, observer, method })
     }
+}
 
-    /// Sends an edit, and passes its encoded response to `decode`. Returns `false` if the node is too old, and nothing was done.
-    pub(crate) fn apply_edit<'a>(
-        &'a self,
-        method: &'static str,
+/// A call that goes through `Edits.Apply`.
+pub(crate) struct ObservedEdit<'a> {
+    client: &'a Client,
+    observer: &'a dyn EditObserver,
+    /// The name of the RPC.
+    method: &'static str,
+}
+
+impl<'a> ObservedEdit<'a> {
+    /// Sends the encoded request, and passes the encoded response to `decode`.
+    pub(crate) fn apply(
+        self,
         payload: Vec<u8>,
         decode: &'a mut (dyn FnMut(&[u8]) -> bool + Send),
-    ) -> futures::future::BoxFuture<'a, Result<bool, ClientError>> {
+    ) -> futures::future::BoxFuture<'a, Result<(), ClientError>> {
         Box::pin(async move {
-            let Some(observer) = self.edit_observer.as_deref() else { return Ok(false) };
-            let mut options = observer.options();
+            let mut options = self.observer.options();
             loop {
-                let method = method.to_owned();
-                let payload = payload.clone().into();
-                let response =
-                    match self.edits().apply(v1::ApplyEditRequest { method, payload, options: Some(options.clone()) }).await {
-                        Err(error) if error.code == Code::Unimplemented && !options.dry_run && !error.outcome_unknown => {
-                            return Ok(false);
-                        }
-                        response => response?,
-                    };
-                if is_finished(observer, &response.report.unwrap_or_default(), &mut options)? {
-                    let is_decoded = decode(&response.payload);
-                    return if is_decoded {
-                        Ok(true)
-                    } else {
-                        Err(local_error(&Status::internal("the response cannot be decoded")))
-                    };
+                let method = self.method.to_owned();
+                let request = v1::ApplyEditRequest { method, payload: payload.clone().into(), options: Some(options.clone()) };
+                let response = self.client.edits().apply(request).await?;
+                if is_finished(self.observer, &response.report.unwrap_or_default(), &mut options)? {
+                    return decode(&response.payload)
+                        .ok_or_else(|| local_error(&Status::internal("the response cannot be decoded")));
                 }
             }
         })

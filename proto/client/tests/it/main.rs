@@ -4,7 +4,6 @@
 
 mod config;
 mod failures;
-mod legacy_text;
 mod nodes;
 mod proxy_call;
 mod read_stream;

@@ -153,13 +153,6 @@ impl Put {
         let request = v1::PutSinkRequest { name: self.name.clone(), least: self.least, to: Some(to), kinds };
         let sink = session.client().await?.alerts().put_sink(request).await;
         let sink = sink.context(|| format!("send alerts to {}", self.name))?;
-        if sink.kinds.is_empty() && !self.kinds.is_empty() {
-            return Err(Failure::usage(
-                "cannot route alerts by kind",
-                format!("the server's release does not know --kind, so {} now receives all kinds", sink.name),
-                "upgrade every node, and run this command again",
-            ));
-        }
         let subject = if sink.kinds.is_empty() { "alerts".to_owned() } else { format!("{} alerts", sink.kinds.join(", ")) };
         let message = format!("{subject} of severity {} or higher go to {} ({})", sink.least, sink.name, sink.place);
         session.out.done(&to_json(&sink), &message)

@@ -47,8 +47,8 @@ pub(crate) struct Tail {
     detail: bool,
 }
 
-/// How many records to request again after a disconnect, for nodes whose release cannot resume at a given record.
-const RESUME_OVERLAP: u32 = 1000;
+/// How many of the newest records to request after a disconnect, if none had arrived to resume from.
+const RESUME_RECORDS: u32 = 1000;
 
 impl Tail {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
@@ -86,7 +86,7 @@ impl Tail {
             let reopen = async |after: u64| {
                 client
                     .audit()
-                    .tail(v1::TailRequest { last: RESUME_OVERLAP, from_seq: after + step, end_when_cut_off: true })
+                    .tail(v1::TailRequest { last: RESUME_RECORDS, from_seq: after + step, end_when_cut_off: true })
                     .await
             };
             let opened = resume(records.timeline(), &mut after, &session.out, reopen).await;

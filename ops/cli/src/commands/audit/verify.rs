@@ -112,8 +112,7 @@ struct Report {
 }
 
 async fn fetch_node_head(node: &Node) -> Result<Head, Failure> {
-    let head = fetch_head(node.client()?).await?;
-    node.check_answered_by(head.message.node_id).map(|()| head)
+    fetch_head(node.client()?).await
 }
 
 /// Compares the last record number and chain hash of a bundle with the cluster's. The error says why they are not confirmed.

@@ -186,12 +186,6 @@ fn threshold(profile: &v1::BreakGlassProfile) -> String {
 
 /// Describes whether the profile works while an identity provider is down, and what would make it work.
 fn outage_note(profile: &v1::BreakGlassProfile) -> String {
-    let mut principals = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.requesters);
-    // A server of an earlier release sends neither field.
-    if profile.providers_needed.is_empty() && profile.display_names.is_empty() && principals.any(|name| name.starts_with("jwt/"))
-    {
-        return "Whether it works while an identity provider is down is not known yet.".to_owned();
-    }
     if profile.providers_needed.is_empty() {
         return "It works while any one identity provider is down.".to_owned();
     }

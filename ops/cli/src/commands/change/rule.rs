@@ -87,9 +87,6 @@ impl Require {
         let response = client.changes().set_rule(request).await.context(|| format!("set the rule of {location}"))?;
         response.warnings.iter().for_each(|warning| session.out.warn(warning));
         let rule = response.rule.unwrap_or_default();
-        if self.auto_apply && !rule.auto_apply {
-            session.out.warn("this server is too old for --auto-apply, so the rule was set without it");
-        }
         let covers =
             rule.coverage.as_ref().map(|coverage| format!("; secrets covered: {}", coverage_text(coverage))).unwrap_or_default();
         let mut document = rule_json(&rule);

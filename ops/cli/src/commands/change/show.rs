@@ -108,8 +108,7 @@ fn approvers(request: &v1::ChangeRequest) -> String {
     const SHOWN: usize = 10;
     let first = display_names::list(&request.display_names, request.approvers.iter().take(SHOWN));
     match request.approvers.len() {
-        // A server of an earlier release sends neither approvers nor consequences.
-        0 if request.state() == Some(v1::RequestState::Open) && !request.consequences.is_empty() => "no known login".to_owned(),
+        0 if request.state() == Some(v1::RequestState::Open) => "no known login".to_owned(),
         count if count > SHOWN => format!("{first} and {} more", count - SHOWN),
         _ => first,
     }

@@ -7,7 +7,6 @@ use serde::Deserialize;
 
 use crate::{
     documents::{deserialize, toml},
-    legacy_text,
     node_files::{NodeFiles, PUBLIC_CERTIFICATE, SETTINGS},
     output::Output,
 };
@@ -21,7 +20,7 @@ pub(super) async fn warn_if_missing(client: &Client, files: &NodeFiles, out: &Ou
         return;
     }
     let Ok(health) = client.cluster().health(v1::HealthRequest::default()).await else { return };
-    if health.has_external_certificate.unwrap_or_else(|| legacy_text::has_external_certificate(&health.indicators)) {
+    if health.has_external_certificate() {
         out.warn(&format!(
             "node {} presents a certificate from another CA, but the kit does not have it, so clients may reject the new node. Before \
              the node starts, put the certificate and its key into its tls directory as public-certificate.pem and public-certificate.key",

@@ -46,8 +46,7 @@ pub(super) async fn run(session: &Session, only: Option<&NodeName>) -> Result<()
 
 async fn fetch_health(node: &Node) -> Result<v1::HealthResponse, Failure> {
     let response = node.client()?.with_timeout(TIMEOUT).cluster().health(v1::HealthRequest {}).await;
-    let health = response.context(|| format!("get the health of {node}"))?;
-    node.check_answered_by(health.node_id).map(|()| health)
+    response.context(|| format!("get the health of {node}"))
 }
 
 fn write_table(out: &mut dyn Write, results: &[NodeHealth]) -> io::Result<()> {

@@ -26,8 +26,7 @@
 //!
 //! A node's files pass through the log encrypted, at most 60 KiB. With a key-file seal, they include the key file. Like wrapped
 //! tokens, they stay in the log and older snapshots until those are purged, and only the system key, which the seal protects,
-//! decrypts them. During a rolling upgrade, an older node can consume the ticket without returning the files. That did not
-//! justify a feature level, as an upgrade takes minutes.
+//! decrypts them.
 //!
 //! # Rejected alternatives
 //!

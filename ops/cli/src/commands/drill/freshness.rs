@@ -42,8 +42,6 @@ pub(super) fn check(
     report: &mut Report,
 ) {
     let Some(restored) = &mut report.restorable else { return };
-    // Earlier releases send no epoch, and nothing to compare with.
-    let cluster = cluster.filter(|cluster| cluster.epoch > 0);
     if let Some(cluster) = cluster.filter(|cluster| cluster.epoch == restored.epoch) {
         restored.known_revision = restored.known_revision.max(cluster.revision);
     }
@@ -92,17 +90,15 @@ pub(super) fn check(
 pub(super) async fn check_history(session: &Session, restored: &RestoreOutput, report: &mut Report) -> Result<(), Failure> {
     let record = restored.revision;
     let client = session.client().await?;
-    let cluster = match client.snapshots().get_chain_hash(v1::GetChainHashRequest { record }).await {
-        Err(error) if error.code == tonic::Code::Unimplemented => v1::GetChainHashResponse::default(),
-        result => result.context(|| "ask the cluster for its chain hash".to_owned())?,
-    };
+    let cluster = client.snapshots().get_chain_hash(v1::GetChainHashRequest { record }).await;
+    let cluster = cluster.context(|| "ask the cluster for its chain hash".to_owned())?;
     if cluster.chain == restored.chain {
         report.record_check(SAME_HISTORY, true, "");
     } else if !cluster.chain.is_empty() || (1..record).contains(&cluster.revision) {
         let why = format!("the backup ends at a record {record} that the cluster does not have: it belongs to another history");
         report.fail(SAME_HISTORY, &why);
     } else {
-        session.out.warn(&format!("the chain hash was not compared: the node lacks record {record}, or runs an earlier release"));
+        session.out.warn(&format!("the chain hash was not compared: the node lacks record {record}"));
     }
     Ok(())
 }

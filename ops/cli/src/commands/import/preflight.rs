@@ -64,8 +64,8 @@ pub(super) async fn find_existing(
     Ok(entries.iter().map(classify).collect())
 }
 
-/// Returns the secrets in a folder that have these names or variable names, and possibly others. With too many names, or with
-/// nodes up to 0.4.0, it lists the whole folder with `options`.
+/// Returns the secrets in a folder that have these names or variable names, and possibly others. With too many names, or an
+/// invalid one, it lists the whole folder with `options`.
 pub(super) async fn find_names(
     client: &Client,
     environment: &str,
@@ -77,7 +77,7 @@ pub(super) async fn find_names(
         let request =
             v1::FindNamesRequest { environment: environment.to_owned(), prefix: folder.to_owned(), names, ..Default::default() };
         match client.secrets().find_names(request).await {
-            Err(error) if matches!(error.code, Code::Unimplemented | Code::InvalidArgument) => {}
+            Err(error) if error.code == Code::InvalidArgument => {}
             Ok(page) if !page.next_cursor.is_empty() => {}
             page => return Ok(page.context(|| format!("list the secrets of {environment}"))?.entries),
         }

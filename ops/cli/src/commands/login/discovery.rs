@@ -40,7 +40,7 @@ pub(super) async fn resolve_mount(api: &VaultApi, kind: &str, given: String) -> 
     }
 }
 
-/// Lists the auth mounts of this type. Servers of earlier releases reject the request, which yields an empty list.
+/// Lists the auth mounts of this type.
 async fn list_mounts(api: &VaultApi, kind: &str) -> Result<Vec<String>, Failure> {
     let response = api.request("/v1/sys/internal/ui/mounts", None).await?;
     let mounts = response.body["data"]["auth"].as_object().into_iter().flatten();

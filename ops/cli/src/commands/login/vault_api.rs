@@ -23,7 +23,6 @@ use tonic::{
 
 use crate::{
     exit::{Cause, Exit, Failure},
-    legacy_text,
     output::mask,
     settings::Session,
 };
@@ -43,7 +42,7 @@ pub(super) struct VaultApi {
 pub(super) struct Response {
     pub(super) status: u16,
     pub(super) body: Value,
-    /// The error's code. Servers up to 0.5.0 send none.
+    /// The error's code, if it has one.
     code: Option<String>,
 }
 
@@ -116,14 +115,11 @@ impl Response {
     }
 
     fn is_unauthenticated(&self) -> bool {
-        match &self.code {
-            Some(code) => code == Kind::Unauthenticated.word(),
-            None => legacy_text::is_unauthenticated(&self.errors()),
-        }
+        self.code.as_deref() == Some(Kind::Unauthenticated.word())
     }
 
     fn is_overload(&self) -> bool {
-        self.code.as_deref().map_or_else(|| legacy_text::is_overload(&self.errors()), is_overload_code)
+        self.code.as_deref().is_some_and(is_overload_code)
     }
 
     /// The server's reasons for a refusal, safe to print.

@@ -8,7 +8,6 @@ use super::report::{Action, Step};
 use crate::{
     commands::exposure::qualified_path,
     exit::{ErrorContext, Exit},
-    legacy_text,
     settings::Session,
 };
 
@@ -149,7 +148,7 @@ impl Checklist {
                 }
                 ("", Some(why)) => why.clone(),
                 ("", None) => "it changed meanwhile, or the request was full: run this again".to_owned(),
-                (why, _) if entry.needs_proposal.unwrap_or_else(|| legacy_text::needs_proposal(why)) => why.to_owned(),
+                (why, _) if entry.needs_proposal() => why.to_owned(),
                 (why, _) => format!("no schedule allows replacing it ({why}): replace it by hand, or use --sign-off"),
             };
             Step::failed(Action::Rotate, item, why)

@@ -41,7 +41,7 @@ impl Reads {
                     seen.secrets.retain(|secret| !queried.contains(&secret.principal));
                     seen.used.retain(|secret| !queried.contains(&secret.principal));
                     queried.extend(std::mem::take(&mut seen.principals));
-                    reads.merge(principal, seen);
+                    reads.merge(seen);
                 }
                 // The principal has never made a request.
                 Err(failure) if failure.exit == Exit::NotFound => {}
@@ -51,7 +51,7 @@ impl Reads {
         reads
     }
 
-    fn merge(&mut self, queried: &str, seen: v1::SeenResponse) {
+    fn merge(&mut self, seen: v1::SeenResponse) {
         self.counted_from_ms = self.counted_from_ms.max(seen.counted_from_ms);
         self.names.extend(seen.display_names);
         match (&mut self.coverage, seen.coverage) {
@@ -67,11 +67,7 @@ impl Reads {
             }
             (all, next) => *all = next,
         }
-        for secret in seen.secrets {
-            // A node of an earlier release does not name the login.
-            let reader = if secret.principal.is_empty() { queried.to_owned() } else { secret.principal.clone() };
-            self.secrets.push((reader, secret));
-        }
+        self.secrets.extend(seen.secrets.into_iter().map(|secret| (secret.principal.clone(), secret)));
         self.used.extend(seen.used.into_iter().map(|secret| (secret.principal.clone(), secret)));
     }
 }

@@ -9,8 +9,7 @@ use crate::output::time;
 /// The most items that one line names.
 const NAMED_MAX: usize = 5;
 
-/// The verdict of a server of release 0.5.0 or earlier, which gives none itself. It also applies to a name that the server no
-/// longer knows.
+/// The verdict for a name that the server no longer knows.
 pub(super) fn from_lists(inventory: &v1::OffboardingInventory, checklist: &Checklist) -> v1::OffboardingVerdict {
     let gaps = checklist.list.coverage.iter().flat_map(|coverage| &coverage.gaps).map(|gap| gap.text.clone());
     let gaps: Vec<String> = gaps.chain(checklist.error.clone()).collect();

@@ -69,9 +69,6 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
             }
         },
     )?;
-    if storage_crypto::SealFile::parse(&response.seal_file).is_ok_and(|file| file.kms_seals().len() < seal.kms.len()) {
-        session.out.warn("the nodes run a release that supports one seal, and use only the first KMS key");
-    }
     let request = v1::AdoptRequest { seal_file: response.seal_file, setup_code: String::clone(&setup_code) };
     for node in others {
         let adopted = node.client()?.seal().adopt(request.clone()).await.context(|| format!("send the seal file to {node}"));

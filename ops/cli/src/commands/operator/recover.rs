@@ -71,7 +71,7 @@ struct Survivor {
     node: u64,
     epoch: u32,
     last_term: u64,
-    /// Earlier releases do not report it.
+    /// A saved report may lack it.
     last_leader: Option<u64>,
     last_index: u64,
     revision: u64,

@@ -69,13 +69,6 @@ impl Rekey {
             keep_others: self.keep_others,
         };
         let pending = client.keys().rekey(request).await.context(|| "create a new seal".to_owned())?;
-        if pending.seals.is_empty() && (self.keep_others || seal.kms.len() > 1) {
-            return Err(Failure::usage(
-                "the seal was not changed",
-                "the leader supports only one seal",
-                "upgrade every node first",
-            ));
-        }
         let mut proof = Vec::new();
         if let Some(file) = key_file {
             file.write(&pending.key_file)?;
@@ -180,7 +173,7 @@ fn print_next_steps(seal: &Seal, keep_others: bool, old_kind: &str, seals: &[Str
         to_stderr(&if old_kind == "key-file" {
             format!(
                 "each node replaces its own seal.key_file. Copy {path} there yourself if that file is read-only (`holdfast cluster health` \
-                 warns), if a deployment tool writes it, or if the node runs 0.3.0 or older"
+                 warns), or if a deployment tool writes it"
             )
         } else {
             format!("copy {path} to seal.key_file of every node: without it, a node does not unseal by itself after a restart")

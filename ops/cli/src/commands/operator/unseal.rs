@@ -54,7 +54,7 @@ impl Unseal {
         let mut first_error = None;
         for node in sealed {
             let response = node.client()?.seal().unseal(request.clone()).await.context(|| format!("unseal {node}"));
-            match response.and_then(|status| node.check_answered_by(status.node_id)) {
+            match response.map(drop) {
                 Ok(()) if request.service => awaiting_kms.push(node.id),
                 Ok(()) => {}
                 Err(failure) => {

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::{issuer::parse_claim, offboard, resolve_in},
-    exit::{ErrorContext, Exit, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::{table, time},
     resolver::Purpose,
@@ -120,13 +120,7 @@ impl Put {
             hold_ms: self.hold.unwrap_or(0),
             proxies,
         };
-        let has_proxies = !request.proxies.is_empty();
         let put = client.pipelines().put(request).await.context(|| format!("write pipeline {name}"))?;
-        // An older server ignores the field.
-        if has_proxies && put.proxies.is_empty() {
-            let failure = Failure::new(Exit::Partial, format!("pipeline {name} has no proxies"), "the server's release has none");
-            return Err(failure.hint("upgrade the cluster, and write the pipeline again"));
-        }
         session
             .out
             .done(&to_json(&put), &format!("wrote pipeline {name}; a job uses it with `holdfast pipeline run {name} -- COMMAND`"))

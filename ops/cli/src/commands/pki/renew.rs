@@ -104,8 +104,8 @@ async fn set_issuer(client: &Client, role: v1::PkiRole, issuer: String) -> Resul
     };
     match client.update_object(request).await {
         Err(error) if error.code == Code::NotFound => Ok(()),
-        // An update also needs permission to read the role, which a renewal does not require. Older nodes have no updates.
-        Err(error) if matches!(error.code, Code::PermissionDenied | Code::Unimplemented) => {
+        // An update also needs permission to read the role, which a renewal does not require.
+        Err(error) if error.code == Code::PermissionDenied => {
             client.pki().put_role(v1::PkiRole { issuer, ..role }).await.map(drop)
         }
         updated => updated.map(drop),

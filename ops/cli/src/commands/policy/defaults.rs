@@ -1,9 +1,8 @@
 //! `holdfast policy init`: ready-made policies for the usual roles of a team.
 
-use proto_client::{Client, ClientError, Reason, v1};
-use proto_text::starters::{POLICIES, PROXIES, Rule};
+use proto_client::{Client, ClientError, v1};
+use proto_text::starters::{POLICIES, Rule};
 use serde_json::json;
-use tonic::Code;
 
 use crate::{
     exit::{ErrorContext, Failure},
@@ -16,8 +15,6 @@ use crate::{
 pub(crate) struct Starters {
     created: Vec<&'static str>,
     kept: Vec<&'static str>,
-    /// Those that lack their rules for proxies, or were not created because they have no others.
-    incomplete: Vec<&'static str>,
 }
 
 /// Creates the starter policies that do not exist yet.
@@ -29,27 +26,10 @@ pub(crate) async fn create_missing(client: &Client) -> Result<Starters, Failure>
             starters.kept.push(name);
             continue;
         }
-        let mut rules = allow.to_vec();
-        let mut result = create(client, name, &rules).await;
-        // The other rules are still useful without the capability `use`.
-        if result.as_ref().is_err_and(refuses_use) && rules.contains(&PROXIES[0]) {
-            starters.incomplete.push(name);
-            rules.retain(|rule| !PROXIES.contains(rule));
-            if rules.is_empty() {
-                continue;
-            }
-            result = create(client, name, &rules).await;
-        }
-        result.context(|| format!("create the policy {name}"))?;
+        create(client, name, allow).await.context(|| format!("create the policy {name}"))?;
         starters.created.push(name);
     }
     Ok(starters)
-}
-
-/// A server of 0.5.0 or earlier does not know the capability, and a newer one refuses it while such a server is a member.
-fn refuses_use(error: &ClientError) -> bool {
-    matches!(error.code, Code::InvalidArgument | Code::FailedPrecondition)
-        && !matches!(error.reason(), Some(Reason::ObjectVersion { .. }))
 }
 
 async fn create(client: &Client, name: &str, allow: &[Rule]) -> Result<(), ClientError> {
@@ -66,17 +46,10 @@ async fn create(client: &Client, name: &str, allow: &[Rule]) -> Result<(), Clien
 
 pub(super) async fn run(session: &Session) -> Result<(), Failure> {
     let client = session.client().await?;
-    let Starters { created, kept, incomplete } = create_missing(&client).await?;
-    if !incomplete.is_empty() {
-        session
-            .out
-            .warn(&format!("the server refused the capability use, so {} got no rules for proxies", incomplete.join(" and ")));
-    }
-    let names: Vec<&str> =
-        POLICIES.iter().map(|(name, _)| *name).filter(|name| created.contains(name) || kept.contains(name)).collect();
+    let Starters { created, kept } = create_missing(&client).await?;
     session.out.show(&json!({ "created": created, "kept": kept }), |out| {
         let row =
             |name: &&str| [*name, if kept.contains(name) { "already exists; not changed" } else { "created" }].map(str::to_owned);
-        table::rows(out, &["POLICY", "RESULT"], names.iter().map(row))
+        table::rows(out, &["POLICY", "RESULT"], POLICIES.iter().map(|(name, _)| row(name)))
     })
 }

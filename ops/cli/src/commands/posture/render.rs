@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::counts_to_json;
 use crate::output::{mask::sanitize, page::Block, table, time};
 
-/// Writes the report as a table. Lists single findings if there are no groups, which older servers do not send.
+/// Writes the report as a table of groups, or of single findings.
 pub(super) fn table(out: &mut dyn Write, report: &v1::PostureReport, is_grouped: bool) -> io::Result<()> {
     if is_grouped && !report.groups.is_empty() {
         let rows = report

@@ -108,12 +108,9 @@ impl Put {
         };
         if self.dry_run {
             let plan = client.routes().plan(request.clone()).await.context(|| format!("plan route {name}"))?;
-            // In a dry run the client only previews the write. Older nodes do not support that, so only the plan is shown.
-            if session.out.is_dry_run()
-                && let Err(error) = client.routes().put(request).await
-                && error.code != tonic::Code::Unimplemented
-            {
-                return Err(Failure::from_rpc(&format!("plan route {name}"), &error));
+            // In a dry run the client only previews the write.
+            if session.out.is_dry_run() {
+                client.routes().put(request).await.context(|| format!("plan route {name}"))?;
             }
             return show_plan(session, &plan);
         }

@@ -48,14 +48,6 @@ pub(super) async fn scan(client: &Client, environment: &str, name: &str, wait: W
         let gone = || Failure::new(Exit::NotFound, format!("cannot check route {name}"), "it was deleted meanwhile");
         let status = find(client, environment, name).await?.ok_or_else(gone)?;
         let is_done = |store: &v1::RouteStoreStatus| match store.breaker() {
-            // Release 0.2.0 has no state for each store, and does not scan an unused backup.
-            Some(v1::BreakerState::Closed)
-                if route.direction() == Some(v1::RouteDirection::Pull)
-                    && store.store != status.active_store
-                    && store.state.is_empty() =>
-            {
-                true
-            }
             Some(v1::BreakerState::Closed) => store.scanned_index >= route.index && store.pending == 0,
             Some(v1::BreakerState::Open) => poll.elapsed() > PROBE_TIMEOUT,
             _ => true,

@@ -97,7 +97,7 @@ impl Put {
             let environment = environment.clone();
             let generator = Some(generate.generator());
             let request = v1::SetGeneratorRequest { environment, path: path.clone(), version: response.version, generator };
-            // The value is already written, so a failure is only a note. For example, the cluster may be too old for this call.
+            // The value is already written, so a failure is only a note.
             if let Err(error) = client.rotations().set_generator(request).await {
                 session.out.note(&format!("{path} needs a schedule before it can be rotated: {}", error.message));
             }

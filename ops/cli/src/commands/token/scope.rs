@@ -5,14 +5,12 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{Cause, ErrorContext, Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::time,
     resolver::{check_text, split_environment},
     secret_path::relative,
     settings::ProxyName,
 };
-
-const UPGRADE: &str = "ask an administrator to upgrade the cluster, or to create a token with a policy that allows only this";
 
 /// The options that limit a token to a part of the caller's access.
 #[derive(Args)]
@@ -77,21 +75,9 @@ fn bind_proxies(texts: &[String], environments: &mut Vec<String>) -> Result<Vec<
     Ok(names)
 }
 
-/// Checks the answer to a request with a scope. A token without one is never passed on.
-pub(super) fn check(
-    response: Result<v1::CreateTokenResponse, Failure>,
-    parent: &v1::Token,
-) -> Result<v1::CreateTokenResponse, Failure> {
-    match response {
-        Ok(response) if response.details.as_ref().is_some_and(|token| token.scope.is_some()) => Ok(response),
-        Err(failure) if failure.exit == Exit::Denied => Err(failure.hint(denial_hint(parent))),
-        // An older server ignores the scope, and refuses a token without a policy.
-        Err(failure) if *failure.cause() != Cause::NoPolicy => Err(failure),
-        _ => {
-            let why = "the server's release does not support it";
-            Err(Failure::new(Exit::Unexpected, "cannot create a read-only, names-only or use-only token", why).hint(UPGRADE))
-        }
-    }
+/// Adds advice if `parent` was not allowed to create the token.
+pub(super) fn with_hint(failure: Failure, parent: &v1::Token) -> Failure {
+    if failure.exit == Exit::Denied { failure.hint(denial_hint(parent)) } else { failure }
 }
 
 /// What to do when `parent` may not create the token.

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     commands::{grants, unwrap::extract_token},
-    exit::{ErrorContext, Exit, Failure},
+    exit::{ErrorContext, Failure},
     input,
     output::{Format, time, to_stderr},
     risk::{self, Risk},
@@ -147,14 +147,6 @@ async fn create(session: &Session, verb: &str, request: v1::CreateInvitationRequ
     session.out.for_secret()?;
     let created = session.client().await?.invitations().create(request).await.context(|| format!("{verb} user {name}"))?;
     let v1::Invitation { token, url, accessor, expires_at_ms, ends_at_ms } = created;
-    if wants_end && ends_at_ms == 0 {
-        return Err(Failure::new(
-            Exit::Conflict,
-            format!("cannot give {name} an end date"),
-            "the server is too old for end dates. It has created the user without one, so the link is not shown",
-        )
-        .hint(format!("run `holdfast user delete {name}`, and upgrade the cluster")));
-    }
     let mut document =
         json!({ "name": name, "token": token, "url": url, "accessor": accessor, "expires": time::utc(expires_at_ms) });
     if wants_end {

@@ -1,4 +1,4 @@
-//! Loading a folder from a node that lacks `ReadFolders`.
+//! Loading folders when `ReadFolders` fails, or cannot be used.
 
 use proto::v1::secrets_server::SecretsServer;
 
@@ -21,19 +21,23 @@ fn from_proxy(mut status: Status) -> Status {
 }
 
 #[tokio::test]
-async fn a_missing_method_is_tried_once_and_causes_no_failover() {
-    for status in [Status::unimplemented(""), from_proxy(Status::unimplemented("")), from_proxy(Status::permission_denied(""))] {
-        let (first, calls) = start(status.clone()).await;
-        let (second, other_calls) = start(status).await;
-        let client = client(&[first, second]).await;
-        for client in [client.clone(), client] {
-            let listing = client.secrets().load_folder("production", "app/").await.unwrap();
-            assert_eq!(listing.index, 7);
-            assert!(matches!(listing.secrets.as_slice(), [secret] if secret.path == "app/key" && secret.result.is_some()));
-        }
-        assert_eq!(*calls.lock().unwrap(), ["read_folders", "list", "get_many", "list", "get_many"]);
-        assert!(other_calls.lock().unwrap().is_empty());
+async fn a_denial_by_a_proxy_is_an_outage() {
+    for status in [Status::unimplemented(""), Status::permission_denied("")] {
+        let (first, calls) = start(from_proxy(status)).await;
+        let (second, _) = start(Status::not_found("the second node")).await;
+        let error = client(&[first, second]).await.secrets().load_folder("production", "app/").await.unwrap_err();
+        assert_eq!(error.code, Code::NotFound);
+        assert_eq!(*calls.lock().unwrap(), ["read_folders"]);
     }
+}
+
+#[tokio::test]
+async fn a_request_that_exceeds_the_limits_lists_each_folder() {
+    let (address, calls) = start(Status::invalid_argument("too many folders")).await;
+    let request = v1::ReadFoldersRequest { folders: vec![v1::FolderQuery::default(); 17], ..Default::default() };
+    let listings = client(&[address]).await.secrets().list_with_values(request).await.unwrap();
+    assert_eq!(listings.iter().filter(|listing| listing.index == 7 && listing.secrets.len() == 1).count(), 17);
+    assert_eq!(*calls.lock().unwrap(), ["list"; 17]);
 }
 
 #[tokio::test]

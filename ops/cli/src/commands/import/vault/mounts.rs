@@ -174,9 +174,9 @@ fn is_non_default(name: &str, holdfast: &Value) -> Result<bool, Failure> {
     }
 }
 
-/// Identifies the environment that a mount maps to. Earlier releases name it only in the description.
+/// Identifies the environment that a mount maps to.
 fn environment_of(mount: &Value) -> Option<&str> {
-    mount["environment"].as_str().or(mount["description"].as_str())
+    mount["environment"].as_str()
 }
 
 fn kv_version(mount: &Value) -> Content {
@@ -269,8 +269,8 @@ pub(super) async fn ensure_mount(source: &Source, target: &Target, section: &Sec
 mod tests {
     use super::*;
 
-    fn kv(version: &str, description: &str) -> Value {
-        json!({ "type": "kv", "options": { "version": version }, "description": description })
+    fn kv(version: &str, environment: &str) -> Value {
+        json!({ "type": "kv", "options": { "version": version }, "environment": environment })
     }
 
     #[test]
@@ -297,7 +297,7 @@ mod tests {
 
     #[test]
     fn an_environment_is_named_only_where_it_is_another() {
-        let ours = json!({ "secret": { "secret/": kv("2", "of a"), "a/": kv("2", "of a"), "b/": kv("2", "of b") } });
+        let ours = json!({ "secret": { "secret/": kv("2", "a"), "a/": kv("2", "a"), "b/": kv("2", "b") } });
         assert_eq!([is_non_default("a", &ours).unwrap(), is_non_default("b", &ours).unwrap()], [false, true]);
         assert_eq!(is_non_default("c", &ours).unwrap_err().exit, Exit::NotFound);
     }

@@ -2,7 +2,6 @@
 
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
-use tonic::Code;
 
 use crate::{
     commands::secret::browse::page_size,
@@ -53,13 +52,7 @@ impl Activity {
         let what = format!("read the history of {environment}:{}{}", request.prefix, request.path);
         while wanted > 0 {
             request.limit = page_size(Some(wanted));
-            let page = match client.secrets().activity(request.clone()).await {
-                Err(error) if error.code == Code::Unimplemented => {
-                    let hint = "this needs a newer server. With the capability audit, `holdfast audit query` shows the changes";
-                    return Err(Failure::from_rpc(&what, &error).hint(hint));
-                }
-                page => page.context(|| what.clone())?,
-            };
+            let page = client.secrets().activity(request.clone()).await.context(|| what.clone())?;
             wanted = wanted.saturating_sub(page.changes.len());
             self.changes.extend(page.changes.into_iter().map(|record| Change { environment: environment.clone(), record }));
             self.names.extend(page.display_names);
