@@ -1,5 +1,6 @@
 //! The file of `export --all` and `import --all`: one JSON document with environments, secrets, versions, policies and roles.
 
+mod stored;
 #[cfg(test)]
 pub(super) mod tests;
 
@@ -8,6 +9,7 @@ use std::collections::{BTreeMap, HashSet};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use jiff::Timestamp;
 use proto_client::v1;
+use proto_text::shell_word;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
 use zeroize::Zeroizing;
 
@@ -26,8 +28,6 @@ pub(super) const FORMAT_VERSION: u32 = 1;
 pub(super) const VAULT_ENVIRONMENT: &str = "vault";
 pub(super) const NEVER_INCLUDED: &str = "logins, groups and tokens; transit, PKI and SSH keys; the audit log; other settings, \
     such as the approval rules of protected folders, rotation schedules, value rules, stores, pipelines and Vault mounts";
-/// Prefix of each `not_included` entry about a protected folder. Earlier releases would reject a new JSON field.
-pub(super) const PROTECTED_FOLDER_NOTE: &str = "the approval rule of the protected folder";
 
 #[derive(Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
@@ -36,11 +36,25 @@ pub(super) struct Archive {
     /// One sentence for each thing that the cluster has and this file lacks.
     #[serde(default)]
     pub(super) not_included: Vec<String>,
+    /// The approval rules that cover exported secrets. An import only checks that they exist.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) protected_folders: Vec<ProtectedFolder>,
     pub(super) environments: Vec<Environment>,
     #[serde(default)]
     pub(super) policies: Vec<Policy>,
     #[serde(default)]
     pub(super) roles: Vec<Role>,
+}
+
+#[derive(Debug, PartialEq, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct ProtectedFolder {
+    pub(super) environment: String,
+    /// Empty for the whole environment.
+    pub(super) folder: String,
+    pub(super) approvals: u32,
+    pub(super) exceptions: Vec<String>,
+    pub(super) auto_apply: bool,
 }
 
 #[derive(Default, Deserialize, Serialize)]
@@ -119,7 +133,10 @@ impl Archive {
             Some(other) => return Err(refuse(format!("it has format version {other}"), "use the release that wrote it")),
             None => return Err(refuse("it does not have \"holdfast_export\": 1".to_owned(), "import other files without --all")),
         }
-        let archive: Archive = deserialize::from_node(node).map_err(|error| invalid(error.to_string()))?;
+        let mut archive: Archive = deserialize::from_node(node).map_err(|error| invalid(error.to_string()))?;
+        if archive.protected_folders.is_empty() {
+            archive.protected_folders = stored::protected_folders(&archive.not_included);
+        }
         archive.find_inconsistency().map_or(Ok(archive), |why| Err(invalid(why)))
     }
 
@@ -145,6 +162,23 @@ impl Archive {
         }
         let mut seen = HashSet::new();
         names.iter().find(|name| !seen.insert(*name)).map(|name| format!("{name} appears twice"))
+    }
+}
+
+impl ProtectedFolder {
+    /// Whether `rule` is for this folder, or for one that contains it.
+    pub(super) fn is_covered_by(&self, rule: &v1::ChangeRule) -> bool {
+        self.environment == rule.environment && self.folder.starts_with(&rule.folder)
+    }
+
+    /// Names the rule, and the command that sets it.
+    pub(super) fn describe(&self) -> String {
+        let ProtectedFolder { environment, folder, approvals, exceptions, auto_apply } = self;
+        let location = format!("{environment}:{folder}");
+        let mut command = format!("holdfast change require {} --approvals {approvals}", shell_word(&location));
+        command.extend(exceptions.iter().map(|name| format!(" --exclude {}", shell_word(name))));
+        command.extend(auto_apply.then_some(" --auto-apply"));
+        format!("the approval rule of the protected folder {location}; `{command}` sets it")
     }
 }
 

@@ -44,10 +44,16 @@ fn archive(values: &[Option<Plain>], text: &str, age_ms: u64) -> Archive {
     Archive {
         holdfast_export: FORMAT_VERSION,
         not_included: vec![text.into()],
+        protected_folders: vec![protected_folder()],
         environments: vec![Environment { name: "staging".into(), secrets: vec![secret], ..Environment::default() }],
         policies: vec![Policy { name: "app".into(), rules: vec![rule], vault_text: text.into() }],
         roles: vec![Role { name: "app".into(), description: text.into(), policies: vec!["app".into()] }],
     }
+}
+
+fn protected_folder() -> ProtectedFolder {
+    let exceptions = vec!["a".into(), "b/".into()];
+    ProtectedFolder { environment: "staging".into(), folder: "app/".into(), approvals: 2, exceptions, auto_apply: true }
 }
 
 fn sample() -> Zeroizing<String> {
@@ -73,6 +79,27 @@ fn an_archive_is_the_same_however_it_was_saved() {
     for bytes in proto_text::samples::variants(&sample()) {
         assert_eq!(Archive::parse(&text::decode(&bytes).unwrap()).unwrap().to_json(), sample());
     }
+}
+
+#[test]
+fn protected_folders_are_read_from_the_sentences_of_an_export_without_the_field() {
+    let sentence = "the approval rule of the protected folder staging:app/; \
+        `holdfast change require staging:app/ --approvals 2 --exclude a --exclude b/ --auto-apply` sets it";
+    let text = serde_json::json!({ "holdfast_export": 1, "not_included": [NEVER_INCLUDED, sentence], "environments": [] });
+    assert_eq!(Archive::parse(&text.to_string()).unwrap().protected_folders, [protected_folder()]);
+}
+
+#[test]
+fn a_protected_folder_is_covered_by_its_own_rule_and_by_that_of_a_parent() {
+    let is_covered_by = |environment: &str, folder: &str| {
+        protected_folder().is_covered_by(&v1::ChangeRule {
+            environment: environment.into(),
+            folder: folder.into(),
+            ..Default::default()
+        })
+    };
+    assert!(is_covered_by("staging", "app/") && is_covered_by("staging", ""));
+    assert!(!is_covered_by("staging", "app/db/") && !is_covered_by("production", "app/"));
 }
 
 #[test]

@@ -8,7 +8,7 @@ use crate::{
     commands::{
         all_below,
         archive::{
-            Archive, Environment, FORMAT_VERSION, NEVER_INCLUDED, PROTECTED_FOLDER_NOTE, Policy, Role, Secret, VAULT_ENVIRONMENT,
+            Archive, Environment, FORMAT_VERSION, NEVER_INCLUDED, Policy, ProtectedFolder, Role, Secret, VAULT_ENVIRONMENT,
             Version,
         },
         bulk, count_secrets,
@@ -153,10 +153,9 @@ impl FullExport {
         for v1::ChangeRule { environment, folder, approvals, exceptions, auto_apply, .. } in rules {
             let exported = self.archive.environments.iter().find(|exported| exported.name == environment);
             if exported.is_some_and(|exported| exported.secrets.iter().any(|secret| secret.path.starts_with(&folder))) {
-                let mut command = format!("holdfast change require {environment}:{folder} --approvals {approvals}");
-                command.extend(exceptions.iter().map(|name| format!(" --exclude {name}")));
-                command.extend(auto_apply.then_some(" --auto-apply"));
-                self.archive.not_included.push(format!("{PROTECTED_FOLDER_NOTE} {environment}:{folder}; `{command}` sets it"));
+                let protected = ProtectedFolder { environment, folder, approvals, exceptions, auto_apply };
+                self.archive.not_included.push(protected.describe());
+                self.archive.protected_folders.push(protected);
             }
         }
         Ok(())

@@ -13,7 +13,7 @@ use tonic::Code;
 use super::{FileImport, vault, writer};
 use crate::{
     commands::{
-        archive::{Archive, Environment, NEVER_INCLUDED, PROTECTED_FOLDER_NOTE, Policy, Role, VAULT_ENVIRONMENT},
+        archive::{Archive, Environment, NEVER_INCLUDED, Policy, Role, VAULT_ENVIRONMENT},
         bulk, expectation,
         location::environments,
     },
@@ -81,19 +81,16 @@ pub(super) async fn run(session: &Session, options: &FileImport) -> Result<(), F
 
 /// Fails if a folder that needed approvals at the source needs none here. A rule cannot be imported first: it would block the writes.
 async fn check_protected_folders(client: &Client, archive: &Archive) -> Result<(), Failure> {
-    let mut missing: Vec<&String> = archive.not_included.iter().filter(|text| text.starts_with(PROTECTED_FOLDER_NOTE)).collect();
-    if missing.is_empty() {
+    if archive.protected_folders.is_empty() {
         return Ok(());
     }
     let response = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
-    for rule in response.context(|| "check the protected folders".to_owned())?.rules {
-        let covered = format!("{PROTECTED_FOLDER_NOTE} {}:{}", rule.environment, rule.folder);
-        missing.retain(|text| !text.starts_with(&covered));
-    }
-    if missing.is_empty() {
+    let rules = response.context(|| "check the protected folders".to_owned())?.rules;
+    let missing = archive.protected_folders.iter().filter(|folder| !rules.iter().any(|rule| folder.is_covered_by(rule)));
+    let lines: Vec<String> = missing.map(|folder| format!("not imported: {}", sanitize(&folder.describe()))).collect();
+    if lines.is_empty() {
         return Ok(());
     }
-    let lines: Vec<String> = missing.into_iter().map(|text| format!("not imported: {}", sanitize(text))).collect();
     let failure = Failure::new(Exit::Partial, "the import leaves folders unprotected", lines.join("\n       "));
     Err(failure.hint("set each rule once its secrets are imported; until then, changes there need no approval"))
 }
