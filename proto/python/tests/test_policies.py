@@ -1,16 +1,6 @@
 import pytest
 
-from holdfast import PolicyUpgrade, SecretsManagementError, accept_risks
-
-
-def test_a_new_cluster_has_no_policy_to_upgrade(root):
-    name = root.environment
-    root.request("PUT", f"/policies/{name}", json={"rules": [{"environment": name, "path": "*", "capabilities": ["read"]}]})
-    assert root.policies.check_upgrade() == PolicyUpgrade([], [], [], [], truncated=False)
-    assert root.policies.confirm_upgrade([name]) == []
-    with pytest.raises(SecretsManagementError) as refused:
-        root.policies.confirm_upgrade([f"{name}-unknown"])
-    assert (refused.value.code, refused.value.fields) == ("missing", {"kind": "policy", "name": f"{name}-unknown"})
+from holdfast import SecretsManagementError, accept_risks
 
 
 def test_the_warnings_of_a_write_are_logged(root, caplog):

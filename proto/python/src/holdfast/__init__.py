@@ -68,7 +68,6 @@ if TYPE_CHECKING:
     from ._edit_models import AccessChange, EditReport, FieldChange
     from ._identity_models import Entity, EntityAlias, ExposedValue, Group, GroupAlias, Inventory, InventoryItem
     from ._pipeline_models import Deployment, OpenedRun, Pipeline, PipelineJob, PipelineRun
-    from ._policy_models import PolicyDifference, PolicyUpgrade
     from ._posture_models import (
         AccessReview,
         ExpiryStatus,
@@ -104,7 +103,6 @@ else:
         "_edit_models",
         "_identity_models",
         "_pipeline_models",
-        "_policy_models",
         "_posture_models",
         "_protection_models",
         "_store_models",
@@ -187,9 +185,7 @@ __all__ = [
     "PipelineRun",
     "PlannedCopy",
     "PlannedMaintenance",
-    "PolicyDifference",
     "PolicyProposal",
-    "PolicyUpgrade",
     "PostureReport",
     "Restorable",
     "Restored",

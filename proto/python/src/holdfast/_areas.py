@@ -16,7 +16,6 @@ from ._api.objects import AsyncObjects
 from ._api.offboarding import AsyncOffboarding
 from ._api.pdca import AsyncPdca
 from ._api.pipelines import AsyncPipelines
-from ._api.policies import AsyncPolicies
 from ._api.posture import AsyncPosture
 from ._api.protection import AsyncProtection
 from ._api.rotation import AsyncRotation
@@ -105,13 +104,6 @@ class Objects(Wrapper[AsyncObjects]):
     """`Client.objects`."""
 
     update = blocking(AsyncObjects.update)
-
-
-class Policies(Wrapper[AsyncPolicies]):
-    """`Client.policies`."""
-
-    check_upgrade = blocking(AsyncPolicies.check_upgrade)
-    confirm_upgrade = blocking(AsyncPolicies.confirm_upgrade)
 
 
 class Stores(Wrapper[AsyncStores]):

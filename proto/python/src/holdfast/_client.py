@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from ._api.offboarding import AsyncOffboarding
     from ._api.pdca import AsyncPdca
     from ._api.pipelines import AsyncPipelines
-    from ._api.policies import AsyncPolicies
     from ._api.posture import AsyncPosture
     from ._api.protection import AsyncProtection
     from ._api.rotation import AsyncRotation
@@ -46,7 +45,6 @@ if TYPE_CHECKING:
         Offboarding,
         Pdca,
         Pipelines,
-        Policies,
         Posture,
         Protection,
         Rotation,
@@ -272,13 +270,6 @@ class Client(_BaseClient):
         return Objects(AsyncObjects(self._api.transport))
 
     @property
-    def policies(self) -> "Policies":
-        from ._api.policies import AsyncPolicies
-        from ._areas import Policies
-
-        return Policies(AsyncPolicies(self._api.transport))
-
-    @property
     def stores(self) -> "Stores":
         from ._api.stores import AsyncStores
         from ._areas import Stores
@@ -423,12 +414,6 @@ class AsyncClient(_BaseClient):
         from ._api.objects import AsyncObjects
 
         return AsyncObjects(self._api.transport)
-
-    @property
-    def policies(self) -> "AsyncPolicies":
-        from ._api.policies import AsyncPolicies
-
-        return AsyncPolicies(self._api.transport)
 
     @property
     def stores(self) -> "AsyncStores":
