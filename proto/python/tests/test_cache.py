@@ -50,8 +50,8 @@ def test_a_value_is_cached_refreshed_in_the_background_and_expires(connect, root
     assert client.get("key", cached=False).reveal() == "4"
 
 
-def as_with_an_older_server(client):
-    """Both answer 405 to a method that the watch does not have."""
+def with_post_refused(client):
+    """As behind a proxy that allows only GET: the node answers 405 to a method that the watch does not have."""
     runtime = client._api.transport.runtime
     real = runtime.open
     runtime.open = lambda request: real(request._replace(method=request.method.replace("POST", "PUT")))
@@ -64,12 +64,12 @@ def open_watch(client, *paths):
     return watch
 
 
-@pytest.mark.parametrize("case", ["named", "older server", "too many names"])
+@pytest.mark.parametrize("case", ["named", "POST refused", "too many names"])
 def test_changes_deletions_and_moves_are_pushed(connect, root, token, case, monkeypatch):
     capabilities = ["read"] if case == "named" else ["read", "list"]
     client = connect(token=token(*capabilities, path="app/*"), cache_ttl=3600)
-    if case == "older server":
-        as_with_an_older_server(client)
+    if case == "POST refused":
+        with_post_refused(client)
     if case == "too many names":
         monkeypatch.setattr(_cache_watch, "_PATHS_MAX", 2)
     for path in ("app/changed", "app/deleted", "app/moved"):
@@ -125,9 +125,9 @@ def test_losing_one_secret_does_not_end_the_pushes_of_another(connect, root, pol
     eventually(lambda: client.get("a").reveal() == "2")
 
 
-def test_an_older_server_needs_list_and_a_warning_names_the_folder(connect, root, token, advance, caplog):
+def test_without_post_the_watch_needs_list_and_a_warning_names_the_folder(connect, root, token, advance, caplog):
     root.put("app/key", "1")
-    client = as_with_an_older_server(connect(token=token("read")))
+    client = with_post_refused(connect(token=token("read")))
     client.get("app/key")
     eventually(lambda: "push invalidation is off" in caplog.text)
     assert f"'{root.environment}:app/*:list'" in caplog.text
@@ -209,18 +209,18 @@ def test_no_answer_of_a_proxy_drops_a_value(connect, root, advance):
         assert client.get("key").reveal() == "1"
 
 
-@pytest.mark.parametrize("is_older", [False, True], ids=["current server", "older server"])
-def test_only_heartbeats_that_a_quorum_confirms_restart_max_stale(connect, root, relay, advance, is_older):
+@pytest.mark.parametrize("is_refused", [False, True], ids=["named", "POST refused"])
+def test_only_heartbeats_that_a_quorum_confirms_restart_max_stale(connect, root, relay, advance, is_refused):
     root.put("key", "1")
-    client = as_with_an_older_server(connect(relay.address)) if is_older else connect(relay.address)
+    client = with_post_refused(connect(relay.address)) if is_refused else connect(relay.address)
     client.get("key")
-    watch = open_watch(client) if is_older else open_watch(client, "key")
+    watch = open_watch(client) if is_refused else open_watch(client, "key")
     for _ in range(3):
         advance(200)
         watch._on_heartbeat()
     relay.cut()
     client._api.transport.timeout = 0.05
-    assert fails(lambda: client.get("key"), holdfast.BackendUnavailableError) == is_older
+    assert fails(lambda: client.get("key"), holdfast.BackendUnavailableError) == is_refused
     advance(300)
     assert fails(lambda: client.get("key"), holdfast.BackendUnavailableError)
 

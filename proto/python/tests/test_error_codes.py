@@ -12,7 +12,6 @@ from holdfast._errors import from_problem
 FIELDS = {"path": "key", "found": 1, "expected": 7}
 CONFLICT = {"status": 409, "reason": "conflict", "detail": "reworded", "code": "secret-version", "fields": FIELDS}
 UNAVAILABLE = {"status": 503, "reason": "unavailable", "detail": "reworded"}
-OLD_OVERLOAD = {**UNAVAILABLE, "detail": "this node or the identity provider is too busy to verify the login; try again"}
 
 
 def answer_with(client, *problems):
@@ -55,8 +54,7 @@ def test_a_subclass_keeps_its_own_code():
     ("problem", "is_overload"),
     [
         ({**UNAVAILABLE, "code": "login-overload"}, True),
-        (OLD_OVERLOAD, True),
-        ({**OLD_OVERLOAD, "code": "external-system"}, False),
+        ({**UNAVAILABLE, "code": "external-system"}, False),
         (UNAVAILABLE, False),
     ],
 )

@@ -159,19 +159,13 @@ def test_a_project_is_loaded_in_one_request(root, connect, requests, reads):
     assert reads("shared/key") == 0
 
 
-def test_an_older_server_is_asked_for_the_route_once(root, requests, monkeypatch):
+def test_a_folder_is_loaded_in_one_request(root, requests):
     fill(root, {"shop/key": "v"})
     requests.clear()
     assert (config.load("shop", client=root)["KEY"].reveal(), requests) == ("v", ["read-folders"])
-    route = Transport.route
-    monkeypatch.setattr(Transport, "route", lambda *args: route(*args).replace("read-folders", "unknown"))
-    requests.clear()
-    for _ in range(2):
-        assert config.load("shop", client=root)["KEY"].reveal() == "v"
-    assert requests == ["unknown", "secrets", "read", "secrets", "read"]
 
 
-def test_a_missing_environment_is_not_taken_for_an_older_server(cluster, requests):
+def test_a_missing_environment_fails_after_one_request(cluster, requests):
     with holdfast.Client(profile=cluster.profile, environment="missing") as client, pytest.raises(holdfast.SecretNotFoundError):
         config.load("shop", client=client)
     assert requests == ["read-folders"]

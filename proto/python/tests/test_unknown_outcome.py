@@ -41,7 +41,7 @@ def test_a_refused_retry_is_unknown_unless_the_refusal_is_final(connect, token, 
     for path, options in [("app/key", {"if_version": 7}), ("denied", {})]:
         fail_once(client, failure)
         assert error_of(client.put, path, "x", **options).outcome_unknown is False
-    # As a server of 0.4.0 refuses it.
+    # A refusal that is not marked as final.
     fail_once(client, failure, lambda: fail_once(client, (412, b'{"reason": "conflict"}', {})))
     assert error_of(client.put, "app/key", "x", if_version=7).outcome_unknown == is_unknown
     fail_once(client, failure)

@@ -55,5 +55,4 @@ def parse_rules(document: Json) -> list[AccessRule]:
 
 def parse_entry(document: Json) -> AccessEntry:
     since, until = (parse_time(document[name]) if name in document else None for name in ("from", "to"))
-    proxies = document.get("proxies", [])
-    return parse(AccessEntry, document, rules=parse_rules(document), since=since, until=until, proxies=proxies)
+    return parse(AccessEntry, document, rules=parse_rules(document), since=since, until=until)

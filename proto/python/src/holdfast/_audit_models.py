@@ -33,7 +33,7 @@ class Coverage:
 
 
 def parse_coverage(document: Json | None) -> Coverage:
-    """A server of an earlier release sends none."""
+    """Without a document, as after a stream that ended early, the answer is not complete."""
 
     def period(of: Json) -> tuple[datetime | None, datetime | None]:
         return parse_time(of["from"]) if "from" in of else None, parse_time(of["to"]) if "to" in of else None

@@ -1,7 +1,7 @@
 """The cache's watch. It names the cached secrets, so `read` is enough, and is reopened when another one is cached.
 
-With an older server, or too many names, it watches the whole environment. That shows only what the caller may list, and an older
-node sends heartbeats even without a quorum, so they confirm nothing.
+With too many names, or behind a proxy that allows only GET, it watches the whole environment. That shows only what the caller may
+list, so its heartbeats confirm nothing.
 """
 
 import posixpath
@@ -43,7 +43,7 @@ class CacheWatch(Watch):
         self._uncovered: int | None = after
         self._start = after
         self._response: Response | None = None
-        self._is_unsupported = False
+        self._is_post_refused = False
         self._was_open = False
         # The paths of the current stream. Empty if it watches the environment.
         self.named: list[str] = []
@@ -67,7 +67,7 @@ class CacheWatch(Watch):
         """What to do if the watch of the environment is denied."""
         with self._mutex:
             folder = posixpath.commonpath([posixpath.dirname(path).lstrip("/") for path in self._paths])
-            cause = f"more than {_PATHS_MAX} secrets" if len(self._paths) > _PATHS_MAX else "on a server of an older release"
+            cause = f"more than {_PATHS_MAX} secrets" if len(self._paths) > _PATHS_MAX else "through a proxy that refuses POST"
         return f"watching {cause} needs a rule such as '{self._transport.environment}:{posixpath.join(folder, '*')}:list'"
 
     async def _request(self) -> tuple[str, str, Json | None]:
@@ -75,9 +75,9 @@ class CacheWatch(Watch):
             await self._transport.runtime.sleep(self._gather.next())
         with self._mutex:
             self._start = self._after = min(self._after, self._uncovered or self._after)
-            self.named = [] if self._is_unsupported or len(self._paths) > _PATHS_MAX else sorted(self._paths)
-            # The next connection may reach an upgraded cluster.
-            self._uncovered, self._is_unsupported = None, False
+            self.named = [] if self._is_post_refused or len(self._paths) > _PATHS_MAX else sorted(self._paths)
+            # The next connection may take another route.
+            self._uncovered, self._is_post_refused = None, False
         if not self.named:
             return await super()._request()
         return "POST", self._transport.route("watch"), {"paths": self.named, "after_index": self._after}
@@ -97,9 +97,9 @@ class CacheWatch(Watch):
         self._confirm(self.named)
 
     async def _recovers(self, error: SecretsManagementError) -> bool:
-        # The second is a proxy that allows only GET.
-        if self.named and (error.status in (405, 501) or (error.status, error.reason) == (403, "fault")):
-            self._is_unsupported = True
+        # A proxy that allows only GET.
+        if self.named and (error.status == 405 or (error.status, error.reason) == (403, "fault")):
+            self._is_post_refused = True
             return True
         if error.reason == "limit" and self._was_open:
             # The node may still count the previous stream.

@@ -119,7 +119,7 @@ class AuditRecord:
     detail: str | None = None
     # The person behind an OIDC or LDAP actor, such as `ana@example.org (oidc)`.
     actor_name: str | None = None
-    # The error code of a refusal, such as `no-rule`. Empty in other records, and from a server of release 0.5.0 or earlier.
+    # The error code of a refusal, such as `no-rule`. Empty in other records.
     reason_code: str = ""
     # Who is behind a subject such as `entity/entity_9f3c…`: `entity of ana@example.org (oidc)`.
     subject_name: str | None = None

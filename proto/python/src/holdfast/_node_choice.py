@@ -1,6 +1,6 @@
 """Which node a request goes to.
 
-A client stays with a node while it answers. Servers that send the `holdfast-leader` header allow two refinements: with few
+A client stays with a node while it answers. The header `holdfast-leader` allows two refinements: with few
 requests in flight the client moves to the leader, which saves a hop, and it spreads further requests over all nodes.
 """
 

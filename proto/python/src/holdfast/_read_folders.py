@@ -3,7 +3,6 @@
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from ._errors import SecretsManagementError
 from ._secret import VALUE_DECODER
 from ._transport import Transport
 from ._wire import Json
@@ -23,7 +22,6 @@ class Listing(NamedTuple):
 class Folders:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
-        self._is_supported = True
 
     async def read(self, prefixes: Sequence[str], hidden: Collection[str] | None) -> list[Listing] | None:
         """The complete listings, with the values that fit into one response. None means that the caller must list them itself.
@@ -35,7 +33,7 @@ class Folders:
         fits = (
             1 <= len(prefixes) <= _FOLDERS_MAX and len(names) <= _SKIP_NAMES_MAX and sum(map(len, names)) <= _SKIP_CHARACTERS_MAX
         )
-        if not (self._is_supported and fits):
+        if not fits:
             return None
         body = {
             "folders": [{"prefix": prefix} for prefix in prefixes],
@@ -44,13 +42,7 @@ class Folders:
             "stop_early": True,
             "list_rest": True,
         }
-        try:
-            answer = await self._transport.call("POST", self._transport.route("read-folders"), body, decoder=VALUE_DECODER)
-        except SecretsManagementError as error:
-            if not _is_unsupported(error):
-                raise
-            self._is_supported = False
-            return None
+        answer = await self._transport.call("POST", self._transport.route("read-folders"), body, decoder=VALUE_DECODER)
         return [await self._listing(prefix, page) for prefix, page in zip(prefixes, answer["folders"], strict=True)]
 
     async def _listing(self, prefix: str, page: Json) -> Listing:
@@ -61,8 +53,3 @@ class Folders:
         return Listing(
             [entry["path"] for entry in entries], {entry["path"]: entry["result"] for entry in entries if "result" in entry}
         )
-
-
-def _is_unsupported(error: SecretsManagementError) -> bool:
-    """Whether the server lacks the route, or a proxy's rules do. A missing environment has a code of its own."""
-    return (error.status == 404 and error.code == "not-found") or (error.status in (401, 403, 405) and error.reason == "fault")

@@ -10,7 +10,7 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, cast
 
-from . import _legacy_text, _timelines, _wire
+from . import _timelines, _wire
 from ._backoff import Backoff
 from ._circuit_breaker import CircuitBreaker
 from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
@@ -111,7 +111,9 @@ class Transport:
 
         answer = await self._authenticated(exchange, "GET", target, None, self.timeout, None)
         if answer["node_id"] != member:
-            text = f"node {answer['node_id']} runs an older release, and answered instead of node {member}"
+            text = (
+                f"node {answer['node_id']} answered instead of node {member}; check that proxies pass on the header holdfast-node"
+            )
             raise BackendUnavailableError(text, reason="unavailable")
         return answer
 
@@ -258,7 +260,7 @@ class Transport:
                 failures[addresses[node]] = problem
                 maybe_done |= document.get("outcome") == "unknown" or document["status"] in (502, 504)
                 pause = document.get("retry_after_ms", 0) / 1000
-                if document.get("code") == "login-overload" or _legacy_text.is_login_overload(document):
+                if document.get("code") == "login-overload":
                     # Keep the node and the connection: pods behind one address share a limit on TLS handshakes.
                     pause, headers = max(pause, busy_backoff.next()), request.headers
                 elif len(addresses) == 1 and not pause:

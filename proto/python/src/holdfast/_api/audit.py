@@ -11,7 +11,7 @@ from typing import Literal
 from .. import _wire
 from .._access_models import AccessEntry, parse_entry
 from .._audit_models import AuditKeys, AuditList, AuditRetention, AuditSummary, Checkpoint, SecretReads, parse_coverage
-from .._errors import SecretNotFoundError, SecretsManagementError
+from .._errors import SecretNotFoundError
 from .._models import AuditRecord, Totals, parse
 from .._programs import run_cli
 from .._settings import File
@@ -64,16 +64,11 @@ class AsyncAudit:
             return AuditList()
         query = _wire.query(filters)
         records: AuditList[AuditRecord] = AuditList()
-        try:
-            async for event in self._transport.stream("GET", f"/audit/search{query}", None, _IDLE_SECONDS):
-                if "record" in event:
-                    records.append(parse(AuditRecord, event["record"]))
-                else:
-                    records.coverage = parse_coverage(event["coverage"])
-        except SecretNotFoundError:
-            # A server of an earlier release has only this route.
-            stream = self._transport.stream("GET", f"/audit/records{query}", None, _IDLE_SECONDS)
-            return AuditList([parse(AuditRecord, record) async for record in stream])
+        async for event in self._transport.stream("GET", f"/audit/search{query}", None, _IDLE_SECONDS):
+            if "record" in event:
+                records.append(parse(AuditRecord, event["record"]))
+            else:
+                records.coverage = parse_coverage(event["coverage"])
         return records
 
     async def readers(self, path: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
@@ -86,15 +81,9 @@ class AsyncAudit:
 
     async def _by_secret(self, member: str, path: str, since: datetime | None) -> AuditList[SecretReads]:
         route, environment = self._transport.route("readers", path), self._transport.environment
-        period = {"from": _wire.format_time(since)}
-        try:
-            answer = await self._transport.call("GET", route + _wire.query({**period, "exclude_promotions": True}))
-        except SecretsManagementError as error:
-            # Servers up to 0.5.0 reject the parameter by name.
-            if '"exclude_promotions"' not in str(error):
-                raise
-            answer = await self._transport.call("GET", route + _wire.query(period))
-        reads = (parse(SecretReads, one, environment=environment, path=path) for one in answer.get(member, []))
+        query = _wire.query({"from": _wire.format_time(since), "exclude_promotions": True})
+        answer = await self._transport.call("GET", route + query)
+        reads = (parse(SecretReads, one, environment=environment, path=path) for one in answer[member])
         return AuditList(reads, answer.get("coverage"))
 
     async def seen(self, principal: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
@@ -108,8 +97,8 @@ class AsyncAudit:
     async def _by_principal(self, member: str, principal: str, since: datetime | None) -> AuditList[SecretReads]:
         query = _wire.query({"principal": principal, "from": _wire.format_time(since)})
         answer = await self._transport.call("GET", f"/audit/seen{query}")
-        names = answer.get("display_names", {})
-        logins = ((one, one.get("principal") or principal) for one in answer.get(member, []))
+        names = answer["display_names"]
+        logins = ((one, one["principal"]) for one in answer[member])
         reads = (parse(SecretReads, one, principal=login, display_name=names.get(login, "")) for one, login in logins)
         return AuditList(reads, answer.get("coverage"))
 
@@ -194,7 +183,7 @@ class AsyncAudit:
         """How often each secret below a folder was read, used, changed and refused, in the records that the nodes still hold."""
         query = _wire.query({"environment": self._transport.environment, "prefix": prefix, "from": _wire.format_time(since)})
         answer = await self._transport.call("GET", f"/audit/totals{query}")
-        totals = (parse(Totals, one, used=one.get("used", 0)) for one in answer["secrets"])
+        totals = (parse(Totals, one) for one in answer["secrets"])
         return AuditList(totals, answer.get("coverage"))
 
     async def summary(self, *, since: datetime | None = None, until: datetime | None = None) -> AuditSummary:
@@ -207,7 +196,7 @@ class AsyncAudit:
             page = await self._transport.call("GET", target, None, _IDLE_SECONDS)
             coverage = coverage or page.get("coverage")
             for group in page["groups"]:
-                key = (group.get("operation_name") or group["operation"], group["outcome"])
+                key = (group["operation_name"], group["outcome"])
                 counts[key] = counts.get(key, 0) + group["count"]
             if not (from_seq := page["next_seq"]):
                 return AuditSummary(counts, page["oldest_seq"], parse_coverage(coverage))

@@ -115,7 +115,7 @@ class AsyncBreakGlass:
     async def inbox(self, *, mine: bool = False) -> builtins.list[PendingApproval]:
         """Open break-glass requests and reviews, promotions and emergency rotations; with `mine`, those the caller can act on."""
         answer = await self._transport.call("GET", "/approvals" + _wire.query({"actionable_only": mine}))
-        return [parse(PendingApproval, item, grants=item.get("grants", [])) for item in answer["items"]]
+        return [parse(PendingApproval, item) for item in answer["items"]]
 
     async def put_profile(
         self,

@@ -145,8 +145,6 @@ def _values(item: Json) -> ChangeValues:
 
 
 def _request(document: Json) -> ChangeRequest:
-    # Servers of earlier releases do not send these.
-    document = {"consequences": [], "approvers": [], "can_reveal": False, **document}
     rules = {name: _parse_rule(document[name]) for name in ("rule_before", "rule_after") if document.get(name)}
     actions = [one["action"] for one in document["actions"] if one["allowed"]]
     return parse(ChangeRequest, document, actions=actions, items=[parse(ChangeItem, one) for one in document["items"]], **rules)

@@ -38,7 +38,7 @@ class AsyncOffboarding:
     async def exposures(self, name: str | None = None) -> AuditList[ExposedValue]:
         """The values that the person has read or entered. Without a name, all exposed values that are in use."""
         answer = await self._transport.call("GET", f"/exposures{_wire.query({'person': name})}")
-        values = (parse(ExposedValue, one, revoked=one.get("revoked", False)) for one in answer["exposures"])
+        values = (parse(ExposedValue, one) for one in answer["exposures"])
         return AuditList(values, answer.get("coverage"))
 
     async def sign_off(self, exposure: ExposedValue, *, reason: str) -> None:

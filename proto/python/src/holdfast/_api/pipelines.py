@@ -93,15 +93,13 @@ class AsyncPipelines(Generic[ClientT]):
             "audiences": [*audiences],
             "allow_pull_requests": allow_pull_requests,
             "bound_cidrs": [*bound_cidrs],
+            "proxies": [*proxies],
         }
-        # An older server refuses the field, even if it is empty.
-        if proxies:
-            body["proxies"] = [*proxies]
-        return _pipeline(await self._transport.call("PUT", _route(name), body))
+        return parse(Pipeline, await self._transport.call("PUT", _route(name), body))
 
     async def list(self) -> builtins.list[Pipeline]:
         """The pipelines of all environments."""
-        return [_pipeline(pipeline) for pipeline in (await self._transport.call("GET", "/pipelines"))["pipelines"]]
+        return [parse(Pipeline, pipeline) for pipeline in (await self._transport.call("GET", "/pipelines"))["pipelines"]]
 
     async def delete(self, name: str) -> None:
         """Deletes a pipeline, and ends its runs."""
@@ -219,10 +217,6 @@ def _outcome(error: BaseException) -> Outcome:
 
 def _route(name: str) -> str:
     return f"/pipelines/{_wire.url_path(name)}"
-
-
-def _pipeline(document: Json) -> Pipeline:
-    return parse(Pipeline, document, proxies=document.get("proxies", []))
 
 
 def _run(document: Json) -> PipelineRun:

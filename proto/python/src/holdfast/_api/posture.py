@@ -51,8 +51,8 @@ class AsyncPosture:
             "limit": limit,
         }
         answer = await self._transport.call("GET", f"/posture{_wire.query(filters)}", None, _REPORT_SECONDS)
-        findings = [parse(Finding, finding, needs=finding.get("needs", "")) for finding in answer["findings"]]
-        groups = [parse(FindingGroup, group) for group in answer.get("groups", [])]
+        findings = [parse(Finding, finding) for finding in answer["findings"]]
+        groups = [parse(FindingGroup, group) for group in answer["groups"]]
         return parse(PostureReport, answer, groups=groups, findings=findings, counts=parse(FindingCounts, answer["counts"]))
 
     async def review_access(

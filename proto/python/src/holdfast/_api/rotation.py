@@ -68,7 +68,7 @@ class AsyncRotation:
     async def status(self, prefix: str = "") -> list[RotationStatus]:
         """The state of one secret, or of all below a folder, that have a schedule or are being rotated."""
         rotations = await self._transport.pages(self._transport.route("rotations"), {"folder": prefix}, "rotations")
-        return [parse(RotationStatus, rotation, skipped=rotation.get("skipped", ""), warnings=()) for rotation in rotations]
+        return [parse(RotationStatus, rotation, warnings=()) for rotation in rotations]
 
     async def rotate(self, path: str, *, emergency: bool = False, reason: str = "", timeout: Duration = 60) -> RotationStatus:
         """Rotates a secret that has a schedule, and waits until readers get the new value.

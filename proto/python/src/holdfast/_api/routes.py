@@ -4,7 +4,7 @@ import builtins
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Literal, TypedDict
 
-from .. import _legacy_text, _wire
+from .. import _wire
 from .._errors import BackendUnavailableError, RotationFailedError, SecretNotFoundError, SecretsManagementError
 from .._models import parse
 from .._store_models import PlannedCopy, Route, RoutePlan, RouteStatus, StoreCopy, StoreProgress
@@ -61,7 +61,7 @@ class AsyncRoutes:
         """What `put` would lead to with these arguments. Nothing is changed."""
         answer = await self._transport.call("POST", f"{self._route(name)}/plan", _body(prefix, options), _PLAN_SECONDS)
         items = [parse(PlannedCopy, item) for item in answer["items"]]
-        return parse(RoutePlan, answer, items=items, **_legacy_text.plan_fields(answer))
+        return parse(RoutePlan, answer, items=items)
 
     async def list(self) -> builtins.list[Route]:
         """The routes of the client's environment on which the caller has `governance`."""
@@ -81,11 +81,11 @@ class AsyncRoutes:
         requested = await self._transport.call("POST", f"{self._route(name)}/check", {})
         while True:
             (status,) = await self.status(name)
-            # A pull route needs only its active store. Release 0.2.0 has no state for the other one, and does not scan it.
+            # A pull route needs only its active store.
             scanned = [
                 one
                 for one in status.stores
-                if status.route.direction == "push" or one.store == status.active_store or (one.state and one.breaker == "closed")
+                if status.route.direction == "push" or one.store == status.active_store or one.breaker == "closed"
             ]
             if all(one.scanned_index >= requested["index"] and not one.pending for one in scanned):
                 self._secrets.cache.invalidate()
@@ -196,7 +196,7 @@ def _status(status: Json) -> RouteStatus:
         RouteStatus,
         status,
         route=parse(Route, status["route"]),
-        stores=[parse(StoreProgress, store, **_legacy_text.scan_fields(store)) for store in status["stores"]],
+        stores=[parse(StoreProgress, store) for store in status["stores"]],
         problems=[parse(StoreCopy, copy) for copy in status["problems"]],
     )
 

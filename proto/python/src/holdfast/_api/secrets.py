@@ -143,7 +143,7 @@ class Secrets:
 
     async def destroy(self, path: str, *, versions: Versions) -> builtins.list[str]:
         """Erases versions permanently. Returns one sentence for each known copy that remains, such as in an external store."""
-        return (await self._change("POST", "destroy", path, _versions(versions))).get("copies", [])
+        return (await self._change("POST", "destroy", path, _versions(versions)))["copies"]
 
     async def set_metadata(
         self,

@@ -103,17 +103,15 @@ class AuditLogger(Facade):
         found: dict[int, RecordedEvent] = {}
         is_refiled = is_whole_environment(query.secret_id, self.client.environment)
         if query.principal or query.action or is_refiled:
-            # A cluster of release 0.2 knows no such events.
-            with _unless_unknown_operation(is_expected=True):
-                records = search(None if is_refiled else query.secret_id, operation=_APPLICATION_EVENT, limit=None)
-                events = (RecordedEvent(**vars(one)) for one in records)
-                found = {
-                    one.seq: one
-                    for one in events
-                    if query.principal in (None, one.principal)
-                    and query.action in (None, one.action)
-                    and (not is_refiled or one.resource == query.secret_id)
-                }
+            records = search(None if is_refiled else query.secret_id, operation=_APPLICATION_EVENT, limit=None)
+            events = (RecordedEvent(**vars(one)) for one in records)
+            found = {
+                one.seq: one
+                for one in events
+                if query.principal in (None, one.principal)
+                and query.action in (None, one.action)
+                and (not is_refiled or one.resource == query.secret_id)
+            }
         with _unless_unknown_operation(
             is_expected=bool(query.action and ("." not in query.action or query.action.startswith("application:")))
         ):
