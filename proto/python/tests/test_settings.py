@@ -90,6 +90,23 @@ def test_files_work_as_editors_save_them(cluster, tmp_path, encoding, newline):
 
 
 @pytest.mark.parametrize(
+    ("content", "cause"),
+    [
+        ("# Café".encode("utf-16-le"), "UTF-16 without a byte-order mark"),
+        ("# Cafe".encode("utf-16-be"), "UTF-16 without a byte-order mark"),
+        ("\ufeff# Café".encode("utf-32-le"), "UTF-32"),
+        ("\ufeff# Café".encode("utf-32-be"), "UTF-32"),
+        ("# Café".encode("utf-16")[:-1], "damaged UTF-16"),
+        ("# Café".encode("cp1252"), "Windows-1252"),
+    ],
+)
+def test_a_file_in_another_encoding_is_refused_with_the_cause(tmp_path, content, cause):
+    (tmp_path / "client.toml").write_bytes(content)
+    with pytest.raises(holdfast.SecretsManagementError, match=f"{cause}.*save it as UTF-8"):
+        holdfast.Client(profile="client.toml")
+
+
+@pytest.mark.parametrize(
     ("options", "profile", "message"),
     [
         ({"address": "http://127.0.0.1:1"}, None, "only accepts TLS"),

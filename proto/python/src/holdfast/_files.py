@@ -12,12 +12,7 @@ from typing import Any
 from ._errors import misconfigured
 
 _SIZE_BYTES_MAX = 1 << 20
-_ENCODINGS = (
-    (codecs.BOM_UTF32_LE, "utf-32"),
-    (codecs.BOM_UTF32_BE, "utf-32"),
-    (codecs.BOM_UTF16_LE, "utf-16"),
-    (codecs.BOM_UTF16_BE, "utf-16"),
-)
+_UTF16_MARKS = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
 def variable(name: str) -> str | None:
@@ -57,7 +52,7 @@ def _is_mounted_secret(path: str) -> bool:
 
 
 def read_verbatim(path: str | os.PathLike[str], what: str) -> str:
-    """Reads UTF-8, or UTF-16 and UTF-32 with a byte order mark."""
+    """Reads a text file, and keeps its line endings."""
     try:
         with open(path, "rb") as file:
             content = file.read(_SIZE_BYTES_MAX + 1)
@@ -65,13 +60,25 @@ def read_verbatim(path: str | os.PathLike[str], what: str) -> str:
         raise misconfigured(f"cannot read the {what} {path}: {error.strerror}") from None
     if len(content) > _SIZE_BYTES_MAX:
         raise misconfigured(f"the {what} {path} is larger than 1 MiB")
+    return decode_text(content, f"the {what} {path}")
+
+
+def decode_text(content: bytes, source: str) -> str:
+    """Decodes UTF-8, or UTF-16 with a byte-order mark, as the command line does. No encoding is guessed."""
+    is_utf16 = content.startswith(_UTF16_MARKS)
     try:
-        text = content.decode(next((name for mark, name in _ENCODINGS if content.startswith(mark)), "utf-8-sig"))
+        text = content.decode("utf-16" if is_utf16 else "utf-8-sig")
     except UnicodeDecodeError:
         text = None
-    if text is None or "\0" in text:
-        raise misconfigured(f"the {what} {path} is not UTF-8 text; save it as UTF-8")
-    return text
+    if text is not None and "\0" not in text:
+        return text
+    if text is not None or (not is_utf16 and b"\0" in content):
+        cause = "contains a zero byte, so it is binary, UTF-32, or UTF-16 without a byte-order mark"
+    elif is_utf16:
+        cause = "is damaged UTF-16"
+    else:
+        cause = "is not UTF-8, but binary or an older encoding such as Windows-1252"
+    raise misconfigured(f"{source} {cause}; save it as UTF-8")
 
 
 def read_toml(path: Path, what: str) -> dict[str, Any]:

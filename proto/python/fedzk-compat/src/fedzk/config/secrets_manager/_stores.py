@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 import holdfast
+from holdfast._files import decode_text
 from holdfast.compat.shared_store import Kind, Target, aws_target, azure_target
 
 KINDS: dict[str, Kind] = {
@@ -83,7 +84,7 @@ def _vault() -> Target:
         "endpoint": _required("VAULT_ADDR").rstrip("/"),
         "mount": variable("VAULT_MOUNT_POINT").strip("/"),
         "namespace": variable("VAULT_NAMESPACE"),
-        "ca_cert": variable("VAULT_CACERT") and _file("VAULT_CACERT").decode("utf-8-sig", "replace"),
+        "ca_cert": variable("VAULT_CACERT") and decode_text(_file("VAULT_CACERT"), "the file that VAULT_CACERT names"),
     }
     return Target("vault", {"token": _required("VAULT_TOKEN")}, settings)
 
