@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from functools import cached_property
+from pathlib import Path
 from typing import Any
 
 
@@ -115,6 +116,10 @@ def is_refusal(error: Exception) -> bool:
 
 def misconfigured(message: str) -> SecretsManagementError:
     return SecretsManagementError(message, reason="configuration")
+
+
+def cannot_use(path: Path, why: str) -> SecretsManagementError:
+    return misconfigured(f"cannot use {path}: {why}")
 
 
 def invalid(message: str) -> SecretsManagementError:

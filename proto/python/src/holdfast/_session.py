@@ -58,7 +58,7 @@ def find_session() -> tuple[Json, Path] | None:
 
 def project_settings(root: Path) -> Json:
     """Read on demand, so that a broken file affects only the clients that need it."""
-    from ._project.conversion import read_project
+    from ._project.document import read_project
 
     return read_project(root).settings
 

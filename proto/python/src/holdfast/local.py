@@ -24,6 +24,7 @@ from ._errors import BackendUnavailableError, SecretsManagementError, misconfigu
 from ._files import locked, state_directory, variable
 from ._master_key import MASTER_KEY, Verifier
 from ._programs import find_program
+from ._stored import allow_sealing_unasked, may_seal_unasked
 from ._wire import Json
 
 __all__ = ["LocalServer"]
@@ -38,8 +39,6 @@ _SETTINGS = (
     f"backup.keep_ms={90 * 86400 * 1000}",
     "backup.drill_every_ms=0",
 )
-# A file in kits that were created after 0.4.0. Programs that share an older server may rely on 0.3.0 ignoring the master key.
-_SEALABLE = "sealable"
 # These say where the machine's AWS role is found. None of them is a credential.
 _ROLE_VARIABLES = (
     "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE",
@@ -72,7 +71,7 @@ class LocalServer:
         """Creates and starts the server if necessary, and waits until it answers."""
         with self._exclusive():
             self._ensure_running()
-            self._open(self._master_key(), may_seal=(self._kit / _SEALABLE).exists())
+            self._open(self._master_key(), may_seal=may_seal_unasked(self._kit))
         return self
 
     def seal(self) -> None:
@@ -137,7 +136,7 @@ class LocalServer:
         shutil.rmtree(draft, ignore_errors=True)
         client, peer = _free_ports(0)
         _run("kit", "--out", str(draft), "--node", f"id=1,zone=local,client=127.0.0.1:{client},peer=127.0.0.1:{peer}")
-        (draft / _SEALABLE).touch()
+        allow_sealing_unasked(draft)
         draft.rename(self._kit)
 
     def _launch(self) -> None:

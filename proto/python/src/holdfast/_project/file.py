@@ -6,11 +6,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import cast
 
+from .._errors import cannot_use
 from .._files import read_text
 from .._session import PROJECT_FILE, project_settings
+from .._stored import Converted
 from .._wire import Json
 from .composition import Expression, ExpressionError
-from .conversion import Converted, cannot_use, read_project
+from .document import read_project
 from .names import NAME
 
 _SETTINGS = (

@@ -5,7 +5,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from .conversion import cannot_use
+from .._errors import cannot_use
 
 _GIT_SECONDS = 10
 # Git sets these for hooks. They describe the hook's repository, which need not be the one that contains the file.

@@ -8,13 +8,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TypeAlias
 
-from .._errors import SecretsManagementError, misconfigured
+from .._errors import SecretsManagementError, cannot_use, misconfigured
 from .._files import read_verbatim
 from .._reference import Reference, is_meant_as_reference, parse_reference
 from .._secret import Secret
 from .._session import PROJECT_FILE, Project, has_had_session
 from .composition import Expression
-from .conversion import cannot_use, check_owner
+from .document import check_owner
 from .dotenv import DotenvError, parse_dotenv
 from .file import ProjectFile, check_no_proxies, read_project_file
 from .git import exclude_from_git

@@ -6,7 +6,7 @@ environment, from which the other secrets are copied when they are read. So a ho
 
 Each named environment writes to its own folder of the store. A secret that the folder lacks is read from its plain name, where
 other tools, earlier releases and programs without an environment write. The folder and the whole store each have a mirror.
-The environment that HOLDFAST_PLAIN_NAMES names has no folder, as in release 0.3.
+The environment that HOLDFAST_PLAIN_NAMES names has no folder.
 """
 
 import contextlib

@@ -1,20 +1,20 @@
-"""Reads `.holdfast.toml`, and converts a file of an earlier version in memory. No other module sees a version."""
+"""Reads what earlier releases stored on this machine: project files and local servers. No other module sees their versions."""
 
-import os
 import re
 from pathlib import Path
 from typing import NamedTuple, cast
 
-from .._errors import SecretsManagementError, misconfigured
-from .._files import read_text, read_toml
-from .._session import PROJECT_FILE
-from .._wire import Json
+from ._errors import cannot_use
+from ._files import read_text
+from ._wire import Json
 
 _VERSION = 3
 # The comment with which `holdfast init` started a file implies version 1.
 _HEADER = re.compile(r"^[ \t]*# Holdfast's settings for this repository", re.MULTILINE)
 # The settings that earlier versions lack, with the first version that has each.
 _FIRST_VERSIONS = {"folder": 2, **dict.fromkeys(("shared", "required", "variables", "proxies"), _VERSION)}
+# A file in the kits of local servers that were created after 0.4.0.
+_SEALABLE = "sealable"
 
 
 class Converted(NamedTuple):
@@ -27,10 +27,8 @@ class Converted(NamedTuple):
     may_expect_plain_values: bool
 
 
-def read_project(root: Path) -> Converted:
-    path = root / PROJECT_FILE
-    check_owner(path)
-    settings = read_toml(path, "project file")
+def convert_project(path: Path, settings: Json) -> Converted:
+    """Converts the settings of the project file at `path` to the current version, in memory."""
     version = settings.pop("version") if "version" in settings else int(bool(_HEADER.search(read_text(path, "project file"))))
     if type(version) is not int:
         raise cannot_use(path, f"version must be a whole number; write it without quotes, as in version = {_VERSION}")
@@ -46,15 +44,13 @@ def read_project(root: Path) -> Converted:
     return Converted(settings, may_expect_full_paths=version == 0, may_expect_plain_values=version < _VERSION)
 
 
-def check_owner(path: Path) -> None:
-    """Refuses a file that another user planted, for example in /tmp."""
-    # A checkout that is mounted into a container has a foreign owner, so the working directory's owner is accepted too.
-    if hasattr(os, "geteuid") and path.lstat().st_uid not in (0, os.geteuid(), os.stat(".").st_uid):
-        raise cannot_use(path, "it belongs to another user; remove it, or change its owner if you trust it")
+def may_seal_unasked(kit: Path) -> bool:
+    """Whether a master key may replace the key file of a local server. Programs that share an older one may not have the key."""
+    return (kit / _SEALABLE).exists()
 
 
-def cannot_use(path: Path, why: str) -> SecretsManagementError:
-    return misconfigured(f"cannot use {path}: {why}")
+def allow_sealing_unasked(kit: Path) -> None:
+    (kit / _SEALABLE).touch()
 
 
 def _shared(path: Path, prefixes: object, folder: object) -> list[str]:
