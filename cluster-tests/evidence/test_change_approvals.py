@@ -3,7 +3,7 @@
 import json
 import runpy
 import unittest
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from support import REPOSITORY, VERIFIERS, Case, Cluster
 
@@ -59,7 +59,7 @@ class Reports(Case):
         change = self.json("holdfast --token-file ana.token put pay/a --generate 32 --propose")["id"]
         plan = self.json("holdfast --token-file ana.token promote plan --from staging --to development pay/b")["id"]
         self.sh(f"holdfast change approve {change} && holdfast promote approve {plan}", HOLDFAST_TOKEN=ben)
-        since = datetime.now(timezone.utc).isoformat()
+        since = datetime.now(UTC).isoformat()
         self.sh(f"holdfast change apply {change} && holdfast promote apply {plan}", HOLDFAST_TOKEN=ana)
         self.sh("holdfast put pay/c -", "value", HOLDFAST_TOKEN=cleo)
         _, check, question = self.report(since)

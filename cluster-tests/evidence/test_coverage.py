@@ -4,7 +4,7 @@ import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from support import Case, until
 
@@ -94,14 +94,14 @@ class Restores(CoverageCase):
         until("the read is backed up", lambda: any(int(file.name.split("-")[1]) >= read for file in lost.backups.glob(copies)))
         self.sh("holdfast audit checkpoint --out discarded")
         lost.kill(1)
-        outage = datetime.now(timezone.utc).isoformat()
+        outage = datetime.now(UTC).isoformat()
         restored = RestoredCluster(lost, lost.kit / "node1", 1, "--name", "early")
         self.addCleanup(restored.kill, *restored.ids)
         self.variables.update(restored.variables)
         until("the earlier records are reattached", lambda: self.gaps("audit query") == ["restore"], 180)
 
         self.assertEqual(self.json("holdfast audit query")["coverage"]["gaps"][0]["seq"], saved + 1)
-        after = datetime.now(timezone.utc).isoformat()
+        after = datetime.now(UTC).isoformat()
         for command in ["secret readers $APP/key", "audit seen $APP", "audit totals", "audit query --actor $APP"]:
             self.assertEqual((self.gaps(command), self.gaps(f"{command} --since {after}")), (["restore"], []), command)
             self.assertNotRegex(self.remarks(command), "nobody|no secret|no record matches")
@@ -156,9 +156,9 @@ class Restores(CoverageCase):
         restored = datetime.fromisoformat(self.json("holdfast audit query")["coverage"]["gaps"][0]["to"])
 
         def report_across_gap():
-            idle = (datetime.now(timezone.utc) - created) // timedelta(milliseconds=1) - 1
+            idle = (datetime.now(UTC) - created) // timedelta(milliseconds=1) - 1
             answer = report(f"{idle}ms")
-            return datetime.now(timezone.utc) - timedelta(milliseconds=idle) < restored and answer
+            return datetime.now(UTC) - timedelta(milliseconds=idle) < restored and answer
 
         answer = until("the period starts before the restore", report_across_gap)
         self.assertEqual(answer["findings"], [])
@@ -169,7 +169,7 @@ class Restores(CoverageCase):
         copy = RestoredCluster(self.cluster, self.cluster.kit / "node1", 1, "--test-copy")
         self.addCleanup(copy.kill, *copy.ids)
         self.variables.update(copy.variables)
-        self.assertEqual(self.gaps(f"audit seen ana --since {datetime.now(timezone.utc).isoformat()}"), ["restore"])
+        self.assertEqual(self.gaps(f"audit seen ana --since {datetime.now(UTC).isoformat()}"), ["restore"])
 
 
 class Archives(CoverageCase):
@@ -209,7 +209,7 @@ class Archives(CoverageCase):
 
         self.write("rules", '{"rules": [{"environment": "staging", "path": "*", "capabilities": ["read"]}]}')
         replays = [
-            f"audit access $APP/new --at {datetime.now(timezone.utc).isoformat()} --full-replay",
+            f"audit access $APP/new --at {datetime.now(UTC).isoformat()} --full-replay",
             "policy simulate $APP rules --last 10000",
             "policy review",
             "detect replay",

@@ -6,10 +6,10 @@ import hashlib
 import http.server
 import json
 import threading
-import unittest
-from datetime import datetime, timezone
-
 import tomllib
+import unittest
+from datetime import UTC, datetime
+
 from support import PASSWORD, REPOSITORY, Case, until
 
 # isort: split
@@ -23,7 +23,7 @@ WITNESS_KEY = bytes.fromhex("04d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325a
 
 
 def now():
-    return datetime.now(timezone.utc).isoformat()
+    return datetime.now(UTC).isoformat()
 
 
 class Catalog(unittest.TestCase):

@@ -4,7 +4,7 @@ import json
 import runpy
 import shutil
 import struct
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 from support import REPOSITORY, VERIFIERS, Case, Cluster, shared_cluster
 
@@ -13,7 +13,7 @@ VERIFY = "holdfast audit verify --keys keys"
 
 
 def now():
-    return datetime.now(timezone.utc).isoformat()
+    return datetime.now(UTC).isoformat()
 
 
 class Recounts(Case):
@@ -221,7 +221,7 @@ class Rollback(Case):
         self.put("key", "x")
         self.sh("holdfast audit keys --out keys && holdfast audit checkpoint --out shared")
         self.copy_disks(self.cluster.kit, self.home / "image")
-        moment = datetime.now(timezone.utc)
+        moment = datetime.now(UTC)
         period = f"--since {moment.isoformat()} --until {(moment + timedelta(milliseconds=1)).isoformat()}"
         self.sh(f"holdfast audit report --framework gdpr {period} --out true-report")
         last = self.json("holdfast get $APP/key > /dev/null && holdfast audit checkpoint --out kept")["last"]

@@ -3,10 +3,10 @@
 import hashlib
 import json
 import shutil
+import tomllib  # pyright: ignore[reportMissingTypeStubs]
 from pathlib import Path
 from typing import Any
 
-import tomllib  # pyright: ignore[reportMissingTypeStubs]
 from testkit import Guide, Machine, is_answered, until
 
 

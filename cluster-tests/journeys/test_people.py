@@ -7,7 +7,7 @@ import csv
 import shlex
 import time
 from dataclasses import replace
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 from subprocess import PIPE, STDOUT, Popen
 from types import SimpleNamespace
@@ -71,7 +71,7 @@ def plan(company, person):
 
 
 def now():
-    return datetime.now(timezone.utc).isoformat(timespec="milliseconds")
+    return datetime.now(UTC).isoformat(timespec="milliseconds")
 
 
 def test_a_colleague_approves_a_promotion(company, people):

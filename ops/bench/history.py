@@ -4,7 +4,7 @@ import json
 import statistics
 import sys
 import time
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[2] / "cluster-tests"
@@ -103,7 +103,7 @@ def main(logins: int) -> bool:
             for node in nodes if week > 9 * WEEKS else nodes[1:]:
                 node.work(week, logins)
         # Just after the work of the previous week.
-        since = f"from={datetime.fromtimestamp(clock.now() - 166 * 3_600, timezone.utc):%Y-%m-%dT%H:%M:%SZ}"
+        since = f"from={datetime.fromtimestamp(clock.now() - 166 * 3_600, UTC):%Y-%m-%dT%H:%M:%SZ}"
         access = f"/audit/access?environment=development&path=app/db&{since}"
         for node in nodes:
             node.wait_for_baseline(access, logins)

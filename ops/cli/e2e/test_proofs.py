@@ -10,9 +10,9 @@ import os
 import re
 import ssl
 import threading
+import tomllib
 import unittest.mock
 
-import tomllib
 from harness import REPOSITORY, Case, Cluster, until
 
 VERIFIERS = ("holdfast audit verify", f"python3 {REPOSITORY}/ops/audit/verify-audit.py")

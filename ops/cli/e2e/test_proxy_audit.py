@@ -2,7 +2,7 @@
 
 import functools
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from audit_support import ConfiguredCluster
 from command_support import CommandCase, parse_table
@@ -18,7 +18,7 @@ def own_cluster():
 
 
 def now():
-    return datetime.now(timezone.utc).isoformat()
+    return datetime.now(UTC).isoformat()
 
 
 class ProxyAudit(CommandCase):

@@ -1,6 +1,6 @@
 import json
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from testkit import Cluster
@@ -149,7 +149,7 @@ def test_a_renamed_copy_of_a_secret_does_not_take_its_id_or_schedule(root):
 
 
 def test_the_models_compute_with_naive_utc_times():
-    hour, now = timedelta(hours=1), datetime.now(timezone.utc).replace(tzinfo=None)
+    hour, now = timedelta(hours=1), datetime.now(UTC).replace(tzinfo=None)
     rotation = beast.RotationPolicy(hour, hour)
     old = beast.Secret("key", "value", expires_at=now - hour, updated_at=now - 2 * hour, rotation_policy=rotation)
     assert old.is_expired() and old.needs_rotation() and not replace(old, updated_at=now).needs_rotation()
@@ -188,7 +188,7 @@ def test_reports_and_archiving(root, tmp_path):
         logger = beast.AuditLogger(client)
         assert [logger.archive_logs(beast.RetentionPolicy(days)) for days in (90, 7)] == [True, False]
         assert client.audit.retention().environments == {"staging": 90 * 86_400_000}
-        criteria = beast.ReportCriteria("pci", datetime.now(timezone.utc) - timedelta(days=1), output_directory="report")
+        criteria = beast.ReportCriteria("pci", datetime.now(UTC) - timedelta(days=1), output_directory="report")
         report = logger.generate_compliance_report(criteria)
         assert report.data["totals"]["records"] > 0 and "PCI DSS" in report.html
         own.run("audit", "verify", "--report", "report", "--keys", "report/keys.txt")

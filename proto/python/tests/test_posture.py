@@ -1,5 +1,5 @@
 import uuid
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from testkit import Cluster
@@ -35,7 +35,7 @@ def test_an_access_review_names_what_was_not_used(connect, root, policy):
 
 
 def test_maintenance_is_announced_and_cancelled(connect):
-    posture, starts_at = connect().posture, datetime.now(timezone.utc).replace(microsecond=0) + timedelta(hours=1)
+    posture, starts_at = connect().posture, datetime.now(UTC).replace(microsecond=0) + timedelta(hours=1)
     window = posture.announce_maintenance("Upgrade", timedelta(minutes=30), starts_at=starts_at)
     assert posture.maintenance() == [
         holdfast.PlannedMaintenance(window.id, "Upgrade", starts_at, starts_at + timedelta(minutes=30))

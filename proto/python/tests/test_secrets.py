@@ -4,7 +4,7 @@ import json
 import logging
 import pickle
 import random
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -90,7 +90,7 @@ def test_metadata_is_stored_and_searched(connect):
     client.set_metadata("app/db/a", owner="ops")
     info = client.info("app/db/a")
     assert (info.description, info.owner, info.custom) == ("Orders", "ops", {"team": "pay"})
-    assert abs(info.expires_at - datetime.now(timezone.utc) - timedelta(days=1)) < timedelta(minutes=1)
+    assert abs(info.expires_at - datetime.now(UTC) - timedelta(days=1)) < timedelta(minutes=1)
     assert [one.path for one in client.list("app")] == ["app/b", "app/db/a"]
     assert [one.path for one in client.list("app", tags=["eu", "pci"])] == ["app/db/a"]
     with pytest.raises(TypeError):

@@ -1,5 +1,5 @@
 import json
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -86,7 +86,7 @@ def test_a_push_route_is_planned_and_synced_and_its_drift_is_resolved(connect, a
 
 
 def test_a_pulled_value_names_its_store_and_becomes_stale(connect, aws):
-    client, started = connect(cache_ttl=0), datetime.now(timezone.utc) - timedelta(seconds=1)
+    client, started = connect(cache_ttl=0), datetime.now(UTC) - timedelta(seconds=1)
     aws.put(f"{client.environment}/main", json.dumps({"password": "first"}))
     options = {"from_": "aws", "remote_prefix": f"{client.environment}/"}
     client.routes.put("rds", "rds/", every=3600, **options)

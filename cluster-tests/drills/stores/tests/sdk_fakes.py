@@ -5,7 +5,7 @@ import time
 import unittest
 import uuid
 from contextlib import ExitStack, contextmanager
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from unittest.mock import patch
 
 import hvac
@@ -186,7 +186,7 @@ class Azure(Fake):
                 self.client.set_secret(name, value, tags=tags)
 
     def test_an_expired_version_is_returned_and_a_disabled_one_is_not(self):
-        version = self.client.set_secret("a", "1", expires_on=datetime(2020, 1, 1, tzinfo=timezone.utc)).properties.version
+        version = self.client.set_secret("a", "1", expires_on=datetime(2020, 1, 1, tzinfo=UTC)).properties.version
         self.assertEqual(self.client.get_secret("a").value, "1")
         self.client.update_secret_properties("a", version, enabled=False)
         with self.assertRaisesRegex(HttpResponseError, "SecretDisabled"):

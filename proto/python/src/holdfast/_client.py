@@ -5,7 +5,7 @@ import weakref
 from abc import ABC, abstractmethod
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Self
 
 from ._api.secrets import Secrets
 from ._auth import Login
@@ -52,7 +52,6 @@ if TYPE_CHECKING:
         Stores,
     )
 
-_Self = TypeVar("_Self", bound="_BaseClient")
 _open_clients: "weakref.WeakSet[Secrets]" = weakref.WeakSet()
 # The arguments of clients that name no cluster or environment. The pytest fixture redirects those clients.
 discovered_clients: "weakref.WeakKeyDictionary[_BaseClient, tuple[Settings, tuple[float, float, float, bool]]]" = (
@@ -121,7 +120,7 @@ class _BaseClient(Wrapper[Secrets], ABC):
         # Background tasks do not refer to this object, so a client that nobody closes still ends them.
         weakref.finalize(self, runtime.cancel)
 
-    def _for_run(self: _Self, token: Secret, environment: str) -> tuple[_Self, Transport]:
+    def _for_run(self, token: Secret, environment: str) -> tuple[Self, Transport]:
         """A client of the same cluster. It has no cache, so that each read is recorded and none outlives the run."""
         settings = replace(
             self._settings,
@@ -308,7 +307,7 @@ class Client(_BaseClient):
         """Empties the cache, and ends watches, background work and connections."""
         run_blocking(self._close())
 
-    def __enter__(self: _Self) -> _Self:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -449,7 +448,7 @@ class AsyncClient(_BaseClient):
         """Empties the cache, and ends watches, background work and connections."""
         await self._close()
 
-    async def __aenter__(self: _Self) -> _Self:
+    async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -4,7 +4,6 @@ import codecs
 import contextlib
 import os
 import stat
-import sys
 from collections.abc import Generator
 from pathlib import Path
 from typing import Any
@@ -82,10 +81,7 @@ def decode_text(content: bytes, source: str) -> str:
 
 
 def read_toml(path: Path, what: str) -> dict[str, Any]:
-    if sys.version_info >= (3, 11):
-        import tomllib
-    else:
-        import tomli as tomllib
+    import tomllib
 
     try:
         return tomllib.loads(read_text(path, what))

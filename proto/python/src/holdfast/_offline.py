@@ -9,7 +9,7 @@ import json
 import logging
 import time
 from collections.abc import Awaitable, Callable, Sequence
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import NamedTuple
 
 from ._errors import SecretsManagementError, is_refusal
@@ -113,7 +113,7 @@ class OfflineCache:
             entries = (await self._ask({"secrets": [{"id": one._asdict()} for one in missing.values()]}))["secrets"]
             for entry in entries:
                 expiry = entry["expires_at_ms"] / 1000
-                expires_at = datetime.fromtimestamp(expiry, timezone.utc) if expiry else None
+                expires_at = datetime.fromtimestamp(expiry, UTC) if expiry else None
                 value = decode(json.loads(entry["json"], parse_float=Number))
                 secret = Secret(entry["path"], value, version=entry["version"], expires_at=expires_at)
                 recent[missing[secret.path]] = (secret, min(now + _REUSE_SECONDS, expiry or float("inf")))

@@ -3,7 +3,7 @@
 import json
 import re
 from collections.abc import Iterable, Mapping
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import Any, TypeAlias
 from urllib.parse import quote, urlencode
 
@@ -37,14 +37,12 @@ def positive_ms(duration: Duration | None, name: str) -> int | None:
 
 
 def parse_time(text: str) -> datetime:
-    # Before Python 3.11, fromisoformat takes neither "Z" nor fractions of any length.
-    whole, _, fraction = text.rstrip("Z").partition(".")
-    return datetime.fromisoformat(whole).replace(microsecond=int(fraction.ljust(6, "0")[:6]), tzinfo=timezone.utc)
+    return datetime.fromisoformat(text)
 
 
 def format_time(moment: datetime | None) -> str | None:
     """A naive datetime is local time, as everywhere in the standard library."""
-    return None if moment is None else moment.astimezone(timezone.utc).isoformat()
+    return None if moment is None else moment.astimezone(UTC).isoformat()
 
 
 def url_path(path: str) -> str:

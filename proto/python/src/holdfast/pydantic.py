@@ -126,7 +126,7 @@ def _takes_json(kinds: list[Any]) -> bool:
 
 
 def _decodes_itself(field: FieldInfo) -> bool:
-    # By name, because older versions of pydantic-settings have no NoDecode.
+    # By name, because a mark is either the class or an instance of it.
     return any(getattr(mark, "__name__", type(mark).__name__) in ("Json", "NoDecode") for mark in field.metadata)
 
 

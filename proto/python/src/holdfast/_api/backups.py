@@ -3,7 +3,7 @@
 import base64
 import builtins
 import json
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from .. import _wire
 from .._errors import BackendUnavailableError
@@ -81,5 +81,5 @@ class AsyncBackups:
 
 
 def _backup(entry: Json, place: str) -> Backup:
-    created_at = datetime.fromtimestamp(entry["created_ms"] / 1000, timezone.utc)
+    created_at = datetime.fromtimestamp(entry["created_ms"] / 1000, UTC)
     return parse(Backup, entry, place=place, created_at=created_at, size_bytes=entry["bytes"])

@@ -2,7 +2,7 @@
 
 import builtins
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Literal, TypedDict
+from typing import Literal, TypedDict, Unpack
 
 from .. import _wire
 from .._errors import BackendUnavailableError, RotationFailedError, SecretNotFoundError, SecretsManagementError
@@ -11,9 +11,6 @@ from .._store_models import PlannedCopy, Route, RoutePlan, RouteStatus, StoreCop
 from .._wire import Duration, Json
 from .polling import Poll
 from .secrets import Secrets
-
-if TYPE_CHECKING:
-    from typing_extensions import Unpack
 
 # A plan lists the store.
 _PLAN_SECONDS = 120.0
@@ -40,7 +37,7 @@ class AsyncRoutes:
         self._secrets = secrets
         self._transport = secrets.transport
 
-    async def put(self, name: str, prefix: str, **options: "Unpack[RouteOptions]") -> Route:
+    async def put(self, name: str, prefix: str, **options: Unpack[RouteOptions]) -> Route:
         """Creates or replaces a route for a folder. `/` is the whole environment. The leader syncs it in the background.
 
             client.routes.put("apps", "app/", to="bao")
@@ -57,7 +54,7 @@ class AsyncRoutes:
         """
         return parse(Route, await self._transport.call("PUT", self._route(name), _body(prefix, options)))
 
-    async def plan(self, name: str, prefix: str, **options: "Unpack[RouteOptions]") -> RoutePlan:
+    async def plan(self, name: str, prefix: str, **options: Unpack[RouteOptions]) -> RoutePlan:
         """What `put` would lead to with these arguments. Nothing is changed."""
         answer = await self._transport.call("POST", f"{self._route(name)}/plan", _body(prefix, options), _PLAN_SECONDS)
         items = [parse(PlannedCopy, item) for item in answer["items"]]

@@ -3,14 +3,12 @@
 import json
 from collections.abc import Generator, Iterable, Mapping
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any, Self
 
 import holdfast
 
 from .models import ClientConfig, Environment, Secret
 from .storage import create
-
-_Self = TypeVar("_Self")
 
 
 class Facade:
@@ -31,7 +29,7 @@ class Facade:
         if self._owns_client:
             self.client.close()
 
-    def __enter__(self: _Self) -> _Self:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:

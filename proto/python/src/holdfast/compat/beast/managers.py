@@ -1,6 +1,6 @@
 """The manager classes of the Beast design."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import quote
 
@@ -65,7 +65,7 @@ class SecretsManager(Facade, ReflectiveModule):
             "active_secrets": None,
             "pending_rotations": None,
             "backend_status": "unknown",
-            "last_health_check": datetime.now(timezone.utc).isoformat(),
+            "last_health_check": datetime.now(UTC).isoformat(),
         }
         try:
             health = self.client.health()

@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
-from datetime import datetime, timedelta, timezone
-from enum import Enum
+from datetime import UTC, datetime, timedelta
+from enum import Enum, StrEnum
 from typing import Any
 
 import holdfast
@@ -17,18 +17,18 @@ HealthStatus = holdfast.Health
 
 
 def aware(moment: datetime) -> datetime:
-    return moment if moment.tzinfo else moment.replace(tzinfo=timezone.utc)
+    return moment if moment.tzinfo else moment.replace(tzinfo=UTC)
 
 
 def now() -> datetime:
-    return datetime.now(timezone.utc)
+    return datetime.now(UTC)
 
 
 def word(value: Enum | str) -> str:
     return value.value if isinstance(value, Enum) else value
 
 
-class Action(str, Enum):
+class Action(StrEnum):
     READ = "read"
     CREATE = "create"
     UPDATE = "update"
@@ -36,7 +36,7 @@ class Action(str, Enum):
     LIST = "list"
 
 
-class SecretType(str, Enum):
+class SecretType(StrEnum):
     GENERIC = "generic"
     PASSWORD = "password"
     API_KEY = "api-key"
@@ -45,17 +45,14 @@ class SecretType(str, Enum):
     TLS = "tls"
     DATABASE = "database"
 
-    def __str__(self) -> str:
-        return self.value
 
-
-class Environment(str, Enum):
+class Environment(StrEnum):
     DEVELOPMENT = "development"
     STAGING = "staging"
     PRODUCTION = "production"
 
 
-class RotationStrategy(str, Enum):
+class RotationStrategy(StrEnum):
     IMMEDIATE = "immediate"
     GRACEFUL = "graceful"
     # Two users of a database or webhook take turns.

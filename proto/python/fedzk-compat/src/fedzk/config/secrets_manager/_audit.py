@@ -6,7 +6,7 @@ import logging
 import os
 from collections.abc import Generator, Iterator
 from dataclasses import asdict, dataclass
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from pathlib import Path
 
 import holdfast
@@ -87,7 +87,7 @@ class AuditLog:
                 # A crash can leave a partial line.
                 with contextlib.suppress(ValueError, TypeError, KeyError):
                     members = json.loads(line)
-                    members["timestamp"] = datetime.fromisoformat(members["timestamp"]).astimezone(timezone.utc)
+                    members["timestamp"] = datetime.fromisoformat(members["timestamp"]).astimezone(UTC)
                     if members["user"] == user:
                         yield SecretAccessEvent(**members)
 
@@ -95,7 +95,7 @@ class AuditLog:
         if self._user is None and not isinstance(error, holdfast.BackendUnavailableError):
             with contextlib.suppress(holdfast.SecretsManagementError):
                 self._user = own_principal(self._client)
-        now = datetime.now(timezone.utc)
+        now = datetime.now(UTC)
         event = SecretAccessEvent(secret_name, operation, now, self._user, error is None, str(error) if error else None)
         members = {name: value for name, value in asdict(event).items() if name != "ip_address"}
         line = json.dumps({**members, "timestamp": now.isoformat()}) + "\n"

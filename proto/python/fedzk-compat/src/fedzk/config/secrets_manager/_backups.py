@@ -5,7 +5,7 @@ name is the description of a marker secret too, `.backup-names/<snapshot file>`.
 """
 
 import re
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta
 from typing import TypedDict
 
 import holdfast
@@ -64,7 +64,7 @@ class BackupManager:
 
     def cleanup_old_backups(self, keep_days: float = 30) -> int:
         """Deletes older snapshots, except the newest full one and those that others have named. Counts the full ones."""
-        cutoff = datetime.now(timezone.utc) - timedelta(days=keep_days)
+        cutoff = datetime.now(UTC) - timedelta(days=keep_days)
         for name, backup in self._client.backups.named().items():
             if backup.created_at < cutoff and self._is_own(name, backup):
                 self._client.backups.remove_name(name)
