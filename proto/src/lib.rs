@@ -31,10 +31,6 @@ pub const NOT_SENT_METADATA: &str = "holdfast-not-sent";
 /// The highest operation number that release 0.5.0 knows. `RecordGroup.operation` and its reports give no name to a higher one.
 pub const NEWEST_OPERATION_OF_0_5: u16 = 993;
 
-/// The metadata key by which a client states that it can also connect from another address. The node repeats it in its response if the
-/// token has an allow rule that is limited to other addresses than the caller's.
-pub const OTHER_ADDRESS_METADATA: &str = "holdfast-other-address";
-
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 

@@ -4,8 +4,6 @@
 
 /// The common name of every CA that a kit generates begins with this.
 pub const KIT_CA_NAME: &str = "holdfast cluster authority";
-/// The text by which a health indicator reports that the client-facing certificate was not issued by the kit.
-pub const FROM_ANOTHER_CA: &str = "is from another CA";
 /// The client trusts only a kit's CA, and would reject the public certificate.
 pub const KIT_CA_HINT: &[u8] = b"holdfast-kit-ca";
 /// The client is another node, and asks for the peer certificate.

@@ -5,7 +5,7 @@
 //! entry: its code is the word of its [`Kind`].
 //!
 //! # This crate never
-//! reads a message. What older servers and stored records need is in the `legacy_text` module of the crate that reads them.
+//! reads a message. What stored records need is in the `stored` module of the crate that reads them.
 
 mod access;
 mod declare;

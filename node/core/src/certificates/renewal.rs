@@ -1,7 +1,7 @@
 //! Determines how each certificate of a node is renewed, and the progress of a CA replacement.
 
 use super::{Validity, certificates, describe_expiry};
-use proto::tls::{FROM_ANOTHER_CA, KIT_CA_NAME};
+use proto::tls::KIT_CA_NAME;
 use rustls::pki_types::CertificateDer;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::prelude::FromDer;
@@ -92,7 +92,7 @@ impl Renewal {
         match self.ca_step {
             Some(step) if name == CA => format!("{expires}; its replacement has reached the step {}", step.name()),
             _ if self.is_automatic(name) => format!("{expires}, and renews itself"),
-            _ if self.is_external(name) => format!("{expires}, and {FROM_ANOTHER_CA}"),
+            _ if self.is_external(name) => format!("{expires}, and is from another CA"),
             _ => expires,
         }
     }
