@@ -29,6 +29,9 @@ class Spellings(Case):
         self.fails(2, "holdfast secret readers PATH", "holdfast audit $APP/a")
         self.fails(2, "holdfast rotate now PATH", "holdfast rotate $APP/a")
 
+    def test_a_guess_with_two_meanings_names_both(self):
+        self.fails(2, "`holdfast pipeline get NAME`, or `holdfast pipeline history get ID`", "holdfast pipeline show 57")
+
     def test_first_guesses_work_and_create_replaces_nothing(self):
         self.sh("printf one | holdfast create $APP/a - && printf two | holdfast set $APP/a -")
         self.fails(6, "exists", "printf three | holdfast add $APP/a -")

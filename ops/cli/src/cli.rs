@@ -17,7 +17,7 @@ use storage_backup::trim_value;
 
 use crate::{
     advice,
-    commands::{self, Command, cluster, edits, operator, rotate},
+    commands::{self, Command, cluster, edits, operator},
     exit::{Exit, Failure},
     flag_rules::Invocation,
     help,
@@ -76,7 +76,7 @@ pub(crate) fn command_with_aliases() -> clap::Command {
 
 /// The tree of the man pages.
 pub(crate) fn manual_command() -> clap::Command {
-    help::for_manual(spelling::with_earlier_pages(command()))
+    help::for_manual(command())
 }
 
 /// Makes value parsers lenient. A leading `~` in a path is expanded: a shell does not do that after `=`, and a directory named
@@ -108,17 +108,16 @@ fn ignore_empty_env(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg
 
 /// Parses the arguments.
 pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
-    let mut arguments = commands::import::disambiguate_vault_file(arguments.into_iter().collect());
+    let mut arguments: Vec<OsString> = arguments.into_iter().collect();
     suggestions::single_dash_error(&arguments, command).map_or(Ok(()), Err)?;
     let mut tree = partial_command(&arguments);
-    let mut has_no_verb = false;
     // Aliases, help and errors need the whole tree.
     let parsed = tree.try_get_matches_from_mut(&arguments).or_else(|_| {
         tree = command();
         tree.try_get_matches_from_mut(&arguments)
     });
     let mut matches = parsed.or_else(|_| {
-        (arguments, has_no_verb) = translate(&arguments)?;
+        arguments = translate(&arguments)?;
         tree.try_get_matches_from_mut(&arguments)
     })?;
     let selected = Invocation::new(&tree, &matches);
@@ -131,13 +130,10 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli
     }
     let invocation = Invocation::new(&tree, &matches);
     invocation.check(&arguments, || partial_command(&arguments))?;
-    let mut command = match edits::Update::from_matches(&invocation.path, invocation.command, invocation.matches) {
+    let command = match edits::Update::from_matches(&invocation.path, invocation.command, invocation.matches) {
         Some(update) => Command::Update(Box::new(update)),
         None => Command::from_arg_matches(&matches)?,
     };
-    if let Command::Rotate(rotate::Command::Schedule(rotate::ScheduleCommand::Create(put))) = &mut command {
-        put.has_no_verb = has_no_verb;
-    }
     let globals = Globals {
         has_environment_flag: invocation.has_global("env"),
         has_one_environment: invocation.has_one_environment(),
@@ -147,18 +143,10 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli
     Ok(Cli { globals, command, entry, edit_mode })
 }
 
-/// Rewrites a command line that [`command`] has rejected to the standard spelling, or returns its help or usage error. Also
-/// returns whether an implied verb was inserted.
-fn translate(arguments: &[OsString]) -> Result<(Vec<OsString>, bool), clap::Error> {
+/// Rewrites a command line that [`command`] has rejected to the standard spelling, or returns its help or usage error.
+fn translate(arguments: &[OsString]) -> Result<Vec<OsString>, clap::Error> {
     let tree = command_with_aliases();
     let named = CommandPath::find(&tree, arguments);
-    let mut former_error = None;
-    if let Some(with_verb) = named.with_implied_verb(arguments) {
-        match tree.clone().try_get_matches_from(&with_verb) {
-            Ok(_) => return Ok((with_verb, true)),
-            Err(error) => former_error = named.is_former_command().then_some(error),
-        }
-    }
     tree.clone().try_get_matches_from(arguments).map_err(|error| match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
             let is_full = arguments.iter().any(|argument| argument == "--help" || argument == "help");
@@ -167,9 +155,9 @@ fn translate(arguments: &[OsString]) -> Result<(Vec<OsString>, bool), clap::Erro
         }
         // clap shows the help only if there is no argument at all, and takes an environment variable for one.
         ErrorKind::MissingSubcommand => subcommand_help(arguments, tree).unwrap_or(error),
-        _ => suggestions::with_suggestion(former_error.unwrap_or(error), &tree),
+        _ => suggestions::with_suggestion(error, &tree),
     })?;
-    Ok((named.translate(arguments), false))
+    Ok(named.translate(arguments))
 }
 
 /// The help of the command that lacks a subcommand, as clap shows it when no argument is given.

@@ -150,9 +150,9 @@ fn every_command_that_does_something_shows_an_example() {
 fn a_document_is_imported_whatever_it_is_called() {
     let parsed = |line: &str| parse(words(line).into_iter().map(Into::into)).map(|cli| cli.command);
     let is_import = |line: &str| matches!(parsed(line), Ok(Command::Import(_)));
-    assert!(is_import("holdfast import .env") && is_import("holdfast import vault --format json --skip-existing"));
+    assert!(is_import("holdfast import .env") && is_import("holdfast import ./vault --format json --skip-existing"));
     assert!(is_import("holdfast import vault --dry-run") && is_import("holdfast import --format json vault"));
-    assert!(parsed("holdfast import").is_err() && parsed("holdfast import vault --skip-existing").is_err());
+    assert!(parsed("holdfast import").is_err() && parsed("holdfast import vault --format json").is_err());
 }
 
 #[test]

@@ -53,11 +53,11 @@ pub(crate) fn for_summary(root: Command) -> Command {
     for_help(root).help_template(SUMMARY)
 }
 
-/// The same tree, laid out for man pages.
+/// The same tree, laid out for man pages. They also list the flags that `--help` hides.
 pub(crate) fn for_manual(command: Command) -> Command {
     let after = AfterHelp::from_command(&command);
     let text = format!("{}\n\n{}", after.examples_block(), after.notes);
-    with_after_help(command, text.trim()).mut_subcommands(for_manual)
+    with_after_help(command, text.trim()).mut_args(|flag| flag.hide(false)).mut_subcommands(for_manual)
 }
 
 /// The same tree, laid out for showing help. `holdfast --help` still explains every global option.

@@ -1,14 +1,11 @@
-//! Earlier and guessed spellings of commands and flags.
+//! Guessed spellings of commands.
 //!
-//! [`crate::commands`] declares the standard names. A released command line always keeps its meaning: the earlier name of a flag,
-//! or of a command within the same group, is a hidden clap alias. Other spellings in the [`tables`] are rewritten to the standard
-//! ones before the final parse.
+//! [`crate::commands`] declares the standard names. The spellings in the [`tables`] are rewritten to those before the final parse.
 //!
 //! A new command needs no entry here.
 
 mod aliases;
 pub(crate) mod getters;
-mod manual;
 mod tables;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -17,8 +14,8 @@ use std::ffi::OsString;
 
 use clap::Command;
 
-use self::tables::{RENAMED, SHORTCUTS, SUPERSEDED};
-pub(crate) use self::{aliases::with_aliases, manual::with_earlier_pages};
+pub(crate) use self::aliases::with_aliases;
+use self::tables::SHORTCUTS;
 
 /// The command that a command line names.
 pub(crate) struct CommandPath {
@@ -48,25 +45,10 @@ impl CommandPath {
         CommandPath { path: names.join(" "), positions }
     }
 
-    /// Whether it was released as a command and is now a group of commands, as `rotate schedule` is.
-    pub(crate) fn is_former_command(&self) -> bool {
-        former_commands().any(|(_, earlier)| earlier == self.path)
-    }
-
-    /// Inserts the verb that a former command implies. Any word after such a command may name an object, even `list`.
-    pub(crate) fn with_implied_verb(&self, arguments: &[OsString]) -> Option<Vec<OsString>> {
-        let (standard, earlier) = former_commands().find(|(_, earlier)| is_within(&self.path, earlier))?;
-        let last = self.positions[earlier.matches(' ').count()];
-        let mut arguments = arguments.to_vec();
-        arguments.insert(last + 1, split(standard).1.into());
-        Some(arguments)
-    }
-
     /// The arguments with the command in its standard spelling.
     pub(crate) fn translate(&self, arguments: &[OsString]) -> Vec<OsString> {
-        let mut spellings =
-            RENAMED.iter().chain(SUPERSEDED).map(|&(standard, earlier)| (earlier, standard)).chain(SHORTCUTS.iter().copied());
-        let standard = spellings.find(|(other, _)| *other == self.path).map_or(self.path.as_str(), |(_, standard)| standard);
+        let standard =
+            SHORTCUTS.iter().find(|(shortcut, _)| *shortcut == self.path).map_or(self.path.as_str(), |(_, standard)| standard);
         self.replace(arguments, standard)
     }
 
@@ -85,16 +67,6 @@ impl CommandPath {
         }
         replaced
     }
-}
-
-/// The entries of [`RENAMED`] whose earlier name is now the group of their `create`.
-fn former_commands() -> impl Iterator<Item = (&'static str, &'static str)> {
-    RENAMED.iter().copied().filter(|&(standard, earlier)| split(standard) == (earlier, "create"))
-}
-
-/// Whether the command at `path` is `group` or below it.
-fn is_within(path: &str, group: &str) -> bool {
-    path.strip_prefix(group).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
 }
 
 /// The group of a command, and its name.

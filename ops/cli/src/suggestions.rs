@@ -157,11 +157,11 @@ fn command_tip(word: &str, path: &str, noun: &clap::Command, root: &clap::Comman
         return Some(format!("in holdfast, use {suggestion}"));
     }
     let names: Vec<&str> = noun.get_subcommands().flat_map(clap::Command::get_name_and_visible_aliases).collect();
-    let renamed = || {
+    let synonym = || {
         let alias = correct_typo(word, noun.get_subcommands().flat_map(clap::Command::get_all_aliases))?;
         Some(noun.find_subcommand(alias)?.get_name())
     };
-    let closest = correct_typo(word, names.iter().copied()).or_else(|| find_variant(word, &names)).or_else(renamed);
+    let closest = correct_typo(word, names.iter().copied()).or_else(|| find_variant(word, &names)).or_else(synonym);
     // Many words are one edit away from a name of two letters: `scp` is no typo of `cp`.
     if let Some(closest) = closest.filter(|closest| closest.len() > 2 || closest.chars().next() == word.chars().next()) {
         return Some(format!("did you mean `{closest}`?"));
@@ -189,6 +189,9 @@ fn equivalent(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
             COMMAND_TIPS.iter().find(|(aliases, _)| aliases.contains(&word)).map(|(_, suggestion)| (*suggestion).to_owned())
         }
         ("audit", true) => Some("`holdfast secret readers PATH`, or `holdfast audit query` for all records".to_owned()),
+        ("pipeline", _) if word == "show" => {
+            Some("`holdfast pipeline get NAME`, or `holdfast pipeline history get ID` for a run".to_owned())
+        }
         ("rotate", true) => Some("`holdfast rotate now PATH`".to_owned()),
         _ => {
             let (_, verbs) = VERBS.iter().find(|(aliases, _)| aliases.contains(&word))?;
@@ -278,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn a_typo_in_an_earlier_spelling_leads_to_the_standard_command() {
+    fn a_typo_in_a_synonym_leads_to_the_standard_command() {
         let error = refused(&["token", "lokup"]);
         assert!(error.contains("did you mean `get`?"), "{error}");
     }

@@ -11,6 +11,9 @@ use crate::{
     exit::{Exit, cause::LIST_COMMANDS},
 };
 
+/// Texts that start like a command line: names in certificates, and labels of signatures and keys.
+const NOT_COMMANDS: [&str; 3] = ["node {id}", "break-glass approval v1", "offline cache v1"];
+
 fn missing(kind: ObjectKind) -> Reason {
     Reason::Missing { kind, name: "dev".to_owned() }
 }
@@ -53,8 +56,11 @@ fn every_command_and_flag_that_a_message_names_exists() {
     let mut tree = cli::command();
     tree.build();
     assert!(["env lisst", "env list --al", "nothing"].iter().all(|line| !exists(&tree, line) && !parses(line)));
-    let text = sources("src") + &sources("../../node");
-    let named: Vec<&str> = text.split("`holdfast ").skip(1).filter_map(|rest| rest.split(['`', '"']).next()).collect();
+    let text = ["src", "../../node", "../web/src", "../../proto/python/src"].map(sources).concat();
+    let starts = ["`holdfast ", "\"holdfast ", "(holdfast "];
+    let rests = starts.into_iter().flat_map(|start| text.split(start).skip(1));
+    let lines = rests.filter_map(|rest| rest.split(['`', '"', ')', ';', '$']).next()?.split("\\n").next());
+    let named: Vec<&str> = lines.filter(|line| !NOT_COMMANDS.contains(line)).collect();
     let unknown: Vec<_> = named.iter().filter(|line| !exists(&tree, line) && !parses(line)).collect();
     assert!(named.len() > 100 && unknown.is_empty(), "of {} commands, these do not exist: {unknown:#?}", named.len());
 }
@@ -84,11 +90,11 @@ fn exists(mut command: &clap::Command, line: &str) -> bool {
     true
 }
 
-/// The Rust code below a path relative to this crate, without comments and tests.
+/// The code below a path relative to this crate, without comments and tests.
 fn sources(path: impl AsRef<Path>) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     let name = path.file_name().unwrap().to_string_lossy();
-    if name.contains("tests") || (path.is_file() && !name.ends_with(".rs")) {
+    if name.contains("tests") || (path.is_file() && ![".rs", ".ts", ".tsx", ".py"].iter().any(|end| name.ends_with(end))) {
         return String::new();
     }
     if path.is_dir() {

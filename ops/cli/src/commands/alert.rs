@@ -31,7 +31,6 @@ pub(crate) enum Command {
     },
     /// Show one alert.
     #[command(after_help = "Examples:\n  holdfast alert get 4711")]
-    #[command(alias = "show")]
     Get {
         /// The id of the alert.
         #[arg(value_parser = numbers::parse_id)]

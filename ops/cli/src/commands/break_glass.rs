@@ -33,11 +33,9 @@ pub(crate) enum Command {
     Approve(approve::Approve),
     /// Deny a request. One denial is final.
     #[command(after_help = "Examples:\n  holdfast break-glass reject 57 --reason 'the read replica has this data'")]
-    #[command(alias = "deny")]
     Reject(Close),
     /// Withdraw your own request.
     #[command(after_help = "Examples:\n  holdfast break-glass cancel 57")]
-    #[command(alias = "withdraw")]
     Cancel(Close),
     /// Start an approved grant and store its token.
     Activate(activate::Activate),
@@ -53,7 +51,7 @@ pub(crate) enum Command {
         #[arg(value_parser = numbers::parse_id)]
         id: u64,
         /// Your findings. They become part of the report. On a terminal, you are asked for them.
-        #[arg(long = "comment", alias = "notes", value_name = "TEXT")]
+        #[arg(long = "comment", value_name = "TEXT")]
         notes: Option<String>,
     },
     /// List requests, the newest first.
@@ -73,7 +71,6 @@ pub(crate) enum Command {
     #[command(
         after_help = "Examples:\n  holdfast break-glass get 57\n  holdfast break-glass get 57 --text-to-sign > approval.txt"
     )]
-    #[command(alias = "show")]
     Get {
         /// The id of the request.
         #[arg(value_parser = numbers::parse_id)]

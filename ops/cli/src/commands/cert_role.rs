@@ -25,7 +25,7 @@ pub(crate) enum Command {
         #[arg(long = "san-glob", value_name = "NAME", value_delimiter = ',')]
         san_globs: Vec<String>,
         /// Match certificates with this common name.
-        #[arg(long = "common-name", alias = "cn", value_name = "NAME", value_delimiter = ',')]
+        #[arg(long = "common-name", value_name = "NAME", value_delimiter = ',')]
         common_names: Vec<String>,
         #[command(flatten)]
         grants: grants::GrantArgs,

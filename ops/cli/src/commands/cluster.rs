@@ -77,7 +77,7 @@ Examples:
         #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if one zone would then hold a majority of the votes
-        #[arg(long = "force", alias = "even-so")]
+        #[arg(long = "force")]
         even_so: bool,
     },
     /// Demote a voter to a learner, which still replicates and serves requests.
@@ -89,7 +89,7 @@ Examples:
         #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if the remaining reachable voters would not be a majority
-        #[arg(long = "force", alias = "even-so")]
+        #[arg(long = "force")]
         even_so: bool,
     },
     /// Replace a member with a learner that has caught up, and remove that member permanently.
@@ -109,7 +109,7 @@ Examples:
         #[arg(value_parser = numbers::parse_id)]
         node_id: u64,
         /// Proceed even if the remaining reachable voters would not be a majority
-        #[arg(long = "force", alias = "even-so")]
+        #[arg(long = "force")]
         even_so: bool,
     },
     /// Keep a second region ready to take over.
@@ -141,7 +141,6 @@ Examples:
     },
     /// Write a local Raft snapshot on one node.
     #[command(after_help = "Examples:\n  holdfast cluster raft-snapshot --node 2")]
-    #[command(alias = "snapshot")]
     RaftSnapshot {
         /// Id or address of the node (default: any).
         #[arg(long)]

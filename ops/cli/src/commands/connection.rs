@@ -70,7 +70,7 @@ pub(crate) struct Put {
     #[arg(long, value_name = "PATH")]
     admin: Option<String>,
     /// CA certificates (PEM) for verifying the server (default: those that the nodes trust).
-    #[arg(long = "remote-ca", alias = "ca", value_name = "FILE", conflicts_with = "no_tls")]
+    #[arg(long = "remote-ca", value_name = "FILE", conflicts_with = "no_tls")]
     ca: Option<PathBuf>,
     /// Verify only the CA, not the host name. For a database with a CA of its own, as in Cloud SQL.
     #[arg(long, requires = "ca", conflicts_with = "no_tls")]
@@ -79,7 +79,7 @@ pub(crate) struct Put {
     #[arg(long)]
     no_tls: bool,
     /// Store the connection without testing the login, for a server that does not exist yet. Run `connection check` later.
-    #[arg(long = "force", alias = "unchecked")]
+    #[arg(long = "force")]
     unchecked: bool,
 }
 

@@ -68,7 +68,7 @@ pub(crate) struct Put {
     #[arg(long, value_name = "NAME")]
     connection: String,
     /// The database role whose privileges the users get; for Redis, another user.
-    #[arg(long = "privileges-of", alias = "rights-of", value_name = "ROLE")]
+    #[arg(long = "privileges-of", value_name = "ROLE")]
     rights_of: String,
     /// Default lease TTL and renewal period (default: an hour).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]

@@ -41,7 +41,6 @@ pub(crate) enum Command {
     #[command(
         after_help = "Examples:\n  holdfast env update production --approvals 2\n  holdfast env update production --emergency-approvals 1"
     )]
-    #[command(alias = "set")]
     Update {
         /// The name.
         name: String,

@@ -27,7 +27,6 @@ pub(crate) enum Command {
     Status,
     /// Set the periods of a type.
     #[command(after_help = SET_EXAMPLES)]
-    #[command(alias = "set")]
     Update {
         /// The type: generic, password, api-key, token, ssh-key, tls or database.
         #[arg(long = "type", value_name = "TYPE")]

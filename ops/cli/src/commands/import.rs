@@ -6,7 +6,7 @@ mod variables;
 mod vault;
 mod writer;
 
-use std::{collections::HashSet, ffi::OsString};
+use std::collections::HashSet;
 
 use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
@@ -78,17 +78,6 @@ impl Command {
             }
         }
     }
-}
-
-/// Rewrites `import vault` to `import ./vault` if `--format` is given. For backward compatibility, that means a file named
-/// `vault`.
-pub(crate) fn disambiguate_vault_file(mut arguments: Vec<OsString>) -> Vec<OsString> {
-    let position = arguments.windows(2).position(|pair| pair[0] == "import" && pair[1] == "vault");
-    let has_format = arguments.iter().any(|argument| argument.to_string_lossy().starts_with("--format"));
-    if let Some(index) = position.filter(|_| has_format) {
-        arguments[index + 1] = "./vault".into();
-    }
-    arguments
 }
 
 /// Arguments for importing secrets from a file.

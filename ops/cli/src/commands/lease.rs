@@ -53,7 +53,7 @@ pub(crate) enum Command {
         /// The name.
         lease: String,
         /// The new TTL, counted from now (default: the role's).
-        #[arg(long = "ttl", alias = "increment", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+        #[arg(long = "ttl", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         increment: Option<u64>,
     },
     /// Revoke leases; their users are removed from the database within moments.
@@ -74,7 +74,7 @@ pub(crate) struct Revoke {
     #[arg(long, group = "which", value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     principal: Option<String>,
     /// Force-remove the leases without removing their users, for a database that no longer exists.
-    #[arg(long = "force", alias = "forget")]
+    #[arg(long = "force")]
     forget: bool,
 }
 

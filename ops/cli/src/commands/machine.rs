@@ -69,13 +69,13 @@ pub(crate) enum SecretIdCommand {
         /// Name of the machine.
         name: String,
         /// Lifetime of the secret id, at most the machine's limit.
-        #[arg(long = "ttl", alias = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+        #[arg(long = "ttl", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         duration: Option<u64>,
         /// Number of logins that it allows, at most the machine's limit.
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
         uses: Option<u32>,
         /// A network from which it can log in, within the machine's networks if it has any (repeatable).
-        #[arg(long = "bind-cidr", alias = "network", value_name = "NETWORK")]
+        #[arg(long = "bind-cidr", value_name = "NETWORK")]
         networks: Vec<String>,
         /// Print a single-use wrapping token with this TTL instead.
         #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms, conflicts_with = "out")]

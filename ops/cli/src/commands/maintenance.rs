@@ -33,7 +33,7 @@ pub(crate) enum Command {
         #[arg(long = "in", value_name = "DURATION", value_parser = time::parse_duration_ms)]
         delay: Option<u64>,
         /// How long it lasts, at most 7 days.
-        #[arg(long = "duration", alias = "for", value_name = "DURATION", default_value = "1h", value_parser = time::parse_nonzero_ms)]
+        #[arg(long = "duration", value_name = "DURATION", default_value = "1h", value_parser = time::parse_nonzero_ms)]
         duration: u64,
     },
     /// List planned maintenance.

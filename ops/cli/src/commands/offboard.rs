@@ -76,7 +76,7 @@ pub(crate) struct Offboard {
     #[arg(long, value_name = "ITEM")]
     only: Vec<String>,
     /// Leave this item, or items of this kind, as they are, and let --rotate ignore them; repeatable.
-    #[arg(long = "exclude", alias = "except", value_name = "ITEM")]
+    #[arg(long = "exclude", value_name = "ITEM")]
     except: Vec<String>,
 }
 

@@ -51,7 +51,7 @@ pub(crate) struct Posture {
     #[arg(long, value_name = "KIND", value_delimiter = ',')]
     kind: Vec<String>,
     /// Leave out these kinds of findings.
-    #[arg(long = "exclude", alias = "skip", value_name = "KIND", value_delimiter = ',')]
+    #[arg(long = "exclude", value_name = "KIND", value_delimiter = ',')]
     skip: Vec<String>,
     /// Report secrets and tokens that were not used for this long (default: that of `remediation settings get`, 90d).
     #[arg(long, value_name = "DURATION", value_parser = time::parse_nonzero_ms)]

@@ -33,7 +33,6 @@ pub(crate) enum Command {
     Plan(Plan),
     /// Show a promotion plan and its status.
     #[command(after_help = "Examples:\n  holdfast promote get 4711")]
-    #[command(alias = "show")]
     Get {
         /// The id of the plan.
         #[arg(value_parser = numbers::parse_id)]

@@ -82,7 +82,7 @@ pub(crate) struct Put {
     #[arg(long, default_value = "allow")]
     reuse: String,
     /// Maximum lifetime of a version.
-    #[arg(long = "max-ttl", alias = "ttl-max", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+    #[arg(long = "max-ttl", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     ttl_max: Option<u64>,
 }
 

@@ -45,7 +45,6 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
     },
     /// Name a full snapshot, so that it is never pruned and can be restored by its name.
     #[command(after_help = "Examples:\n  holdfast snapshot pin year-end-2026 000001-00000000000000000420-5f0c2a91.full")]
-    #[command(alias = "name")]
     Pin {
         /// The new name.
         #[arg(value_parser = names::parse)]
@@ -58,7 +57,6 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
     },
     /// Remove a snapshot's name. The snapshot stays until it is pruned.
     #[command(after_help = "Examples:\n  holdfast snapshot unpin before-migration")]
-    #[command(alias = "unname")]
     Unpin {
         /// The name.
         name: String,
@@ -68,7 +66,6 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
     },
     /// Describe and check one snapshot file; no key is needed.
     #[command(after_help = "Examples:\n  holdfast snapshot get ./backups/000001-00000000000000000420-5f0c2a91.full")]
-    #[command(alias = "inspect")]
     Get {
         /// The snapshot file.
         file: PathBuf,

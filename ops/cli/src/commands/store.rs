@@ -51,7 +51,7 @@ pub(crate) enum Command {
         /// The store.
         name: String,
         /// Check names in the store that start with this [default: what its routes need].
-        #[arg(long = "remote-prefix", alias = "prefix", value_name = "TEXT")]
+        #[arg(long = "remote-prefix", value_name = "TEXT")]
         prefix: Option<String>,
     },
     /// List the stores of an environment.
@@ -129,7 +129,7 @@ pub(crate) struct Put {
     #[arg(long)]
     keep_versions: bool,
     /// PEM file with the CA of the store's certificate.
-    #[arg(long = "remote-ca", alias = "ca-cert", value_name = "FILE")]
+    #[arg(long = "remote-ca", value_name = "FILE")]
     ca_cert: Option<PathBuf>,
     /// Allow plain HTTP to an address other than loopback. Values and credentials then travel unencrypted.
     #[arg(long)]

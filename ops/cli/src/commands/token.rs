@@ -94,12 +94,11 @@ pub(crate) enum Command {
         /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,
         /// The new lifetime, at most one renewal period.
-        #[arg(long = "ttl", alias = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+        #[arg(long = "ttl", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
         increment: Option<u64>,
     },
     /// Show a token's details and policies.
     #[command(after_help = "Examples:\n  holdfast token get\n  holdfast token get 0198f2c1 -o json")]
-    #[command(alias = "lookup")]
     Get {
         /// The token's accessor, as `token list` shows it (default: the token in use).
         accessor: Option<String>,

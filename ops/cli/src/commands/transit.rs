@@ -55,7 +55,6 @@ pub(crate) enum Command {
     },
     /// Show a key's settings, versions and public keys.
     #[command(after_help = "Examples:\n  holdfast transit get releases -e production -o json")]
-    #[command(alias = "show")]
     Get {
         /// The name.
         name: String,

@@ -131,7 +131,6 @@ pub(crate) enum Totp {
     },
     /// Remove a second factor.
     #[command(after_help = "Examples:\n  holdfast user totp delete ana --yes")]
-    #[command(alias = "remove")]
     Delete {
         /// The user name.
         name: String,

@@ -24,7 +24,7 @@ pub(crate) struct Watch {
     #[arg(long, value_name = "PATH", conflicts_with = "prefix")]
     path: Vec<String>,
     /// Start with the changes after this record.
-    #[arg(long = "after-seq", alias = "after", value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
+    #[arg(long = "after-seq", value_name = "RECORD", default_value_t = 0, hide_default_value = true)]
     after: u64,
 }
 

@@ -30,7 +30,7 @@ pub(crate) struct Wrap {
     #[arg(long, value_name = "DURATION", default_value = "1h", value_parser = time::parse_nonzero_ms)]
     ttl: u64,
     /// A description, which is recorded in the audit log and shown by `unwrap --lookup`.
-    #[arg(long = "description", alias = "about", value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(long = "description", value_name = "TEXT", default_value = "", hide_default_value = true)]
     about: String,
 }
 

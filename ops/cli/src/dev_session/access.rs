@@ -25,7 +25,7 @@ pub(crate) struct SessionFlags {
     #[arg(long, conflicts_with_all = ["no_session", "watch"])]
     offline: bool,
     /// Ignore .holdfast.toml and the development session of this repository.
-    #[arg(long = "no-project", alias = "no-session")]
+    #[arg(long = "no-project")]
     no_session: bool,
 }
 

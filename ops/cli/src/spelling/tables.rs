@@ -1,50 +1,4 @@
-//! The earlier and guessed spellings of commands and flags.
-
-/// Pairs of a command and its earlier name. If only the last word differs, the command also declares that as a clap alias.
-pub(super) const RENAMED: &[(&str, &str)] = &[
-    ("alert get", "alert show"),
-    ("alert sink list", "alert sinks"),
-    ("audit retention put", "audit retention set"),
-    ("audit retention delete", "audit retention unset"),
-    ("break-glass get", "break-glass show"),
-    ("break-glass reject", "break-glass deny"),
-    ("break-glass cancel", "break-glass withdraw"),
-    ("break-glass profile get", "break-glass profile show"),
-    ("cluster raft-snapshot", "cluster snapshot"),
-    ("detect canary create", "detect canary add"),
-    ("detect canary delete", "detect canary remove"),
-    ("detect rule list", "detect rules"),
-    ("detect rule update", "detect set"),
-    ("detect silence create", "detect silence"),
-    ("detect silence list", "detect silences"),
-    ("detect silence delete", "detect unsilence"),
-    ("env update", "env set"),
-    ("expiry update", "expiry set"),
-    ("machine secret-id create", "machine secret-id"),
-    ("machine secret-id list", "machine secret-ids"),
-    ("machine secret-id revoke", "machine revoke-secret-id"),
-    ("pipeline history list", "pipeline runs"),
-    ("pipeline history get", "pipeline show"),
-    ("promote get", "promote show"),
-    ("remediation run", "pdca run"),
-    ("remediation list", "pdca list"),
-    ("remediation get", "pdca show"),
-    ("remediation settings get", "pdca settings"),
-    ("remediation settings update", "pdca set"),
-    ("rotate schedule create", "rotate schedule"),
-    ("rotate schedule update", "rotate schedule"),
-    ("rotate schedule list", "rotate schedules"),
-    ("rotate schedule delete", "rotate unschedule"),
-    ("snapshot get", "snapshot inspect"),
-    ("snapshot pin", "snapshot name"),
-    ("snapshot unpin", "snapshot unname"),
-    ("token get", "token lookup"),
-    ("transit get", "transit show"),
-    ("user totp delete", "user totp remove"),
-];
-
-/// Pairs of a group and the earlier group that it supersedes, whose commands are in [`RENAMED`].
-pub(super) const SUPERSEDED: &[(&str, &str)] = &[("remediation", "pdca")];
+//! The guessed spellings of commands.
 
 /// Common guesses that have one safe meaning, each with the command that it runs. Other guesses get a tip from
 /// `suggestions`.
@@ -94,38 +48,5 @@ pub(super) const SYNONYMS: &[(&str, &[&str])] = &[
     ("enrol", &["enroll"]),
 ];
 
-/// Renamed flags, each with its earlier name (a clap alias) and its command or group, for the man pages and the reference.
-pub(super) const FLAGS: &[(&str, &str, &str)] = &[
-    ("after-seq", "after", "watch"),
-    ("at", "at-time", "snapshot restore"),
-    ("at-seq", "at-revision", "drill"),
-    ("at-seq", "at-revision", "snapshot restore"),
-    ("bind-cidr", "network", "machine secret-id"),
-    ("comment", "notes", "break-glass review"),
-    ("common-name", "cn", "cert-role"),
-    ("description", "about", "wrap"),
-    ("duration", "for", "detect silence"),
-    ("duration", "for", "maintenance"),
-    ("exclude", "except", "offboard"),
-    ("exclude", "skip", "posture"),
-    ("force", "even-so", "cluster"),
-    ("force", "forget", "lease revoke"),
-    ("force", "unchecked", "connection"),
-    ("link-ttl", "valid-for", "user"),
-    ("max-ttl", "ttl-max", "rule"),
-    ("min-severity", "least", "alert sink"),
-    ("no-project", "no-session", "run"),
-    ("no-project", "no-session", "template"),
-    ("prefix", "folder", "rotate now"),
-    ("privileges-of", "rights-of", "creds role"),
-    ("remote-ca", "ca", "connection"),
-    ("remote-ca", "ca-cert", "store"),
-    ("remote-ca", "receiver-ca", "audit stream"),
-    ("remote-prefix", "prefix", "store check"),
-    ("since", "from", "secret audit"),
-    ("ttl", "for", "machine secret-id"),
-    ("ttl", "for", "token renew"),
-    ("ttl", "increment", "lease renew"),
-    ("until", "to", "secret audit"),
-    ("value-prefix", "prefix", "rotate schedule"),
-];
+/// Guesses that are not synonyms, because they have two meanings: `pipeline show` could be about a pipeline or one of its runs.
+pub(super) const AMBIGUOUS: &[(&str, &str)] = &[("pipeline", "show")];

@@ -1,15 +1,9 @@
-//! Walks the tree of commands: visible words are the standard ones, and released ones still work.
+//! Walks the tree of commands: visible words are the standard ones, and guesses lead to them.
 
 use std::fmt::Write;
 
-use clap::error::ErrorKind;
-
-use super::{
-    getters::GETTERS,
-    tables::{FLAGS, SYNONYMS},
-    *,
-};
-use crate::{cli, help::AfterHelp};
+use super::{getters::GETTERS, tables::SYNONYMS, *};
+use crate::cli;
 
 /// Verbs with a standard spelling, besides those in `SYNONYMS`.
 const OTHER_VERBS: &str = "info make unset withdraw refuse decline unschedule unsilence unname";
@@ -23,22 +17,13 @@ const EXCEPTIONS: &[(&str, &str)] = &[
         "approvals, exit-codes, audit keys, audit totals, cluster standby branches, entity duplicates, route copies, secret readers",
     ),
 ];
-/// Earlier names of flags that are standard for another idea.
-const OTHER_MEANINGS: [&str; 4] = ["from", "to", "prefix", "ca"];
 const INVENTED_WORDS: [&str; 7] =
     ["PLACE", "pdca", "protective measure", "wrappings", "the journal", "The journal", "journal record"];
 
-/// The section of the command reference about spellings.
+/// The section of the command reference about shortcuts.
 pub(crate) fn reference() -> String {
-    let mut text = "\n## Other spellings\n\nThese keep working, but help does not list them.\n\n".to_owned();
-    for (standard, earlier) in RENAMED.iter().chain(SUPERSEDED) {
-        let _ = writeln!(text, "- `{earlier}`: `{standard}`");
-    }
-    for (standard, earlier, path) in FLAGS {
-        let _ = writeln!(text, "- `{path} --{earlier}`: `--{standard}`");
-    }
     let shortcuts: Vec<_> = SHORTCUTS.iter().map(|(shortcut, _)| *shortcut).collect();
-    format!("{text}\nShortcuts: `{}`. `create` never replaces a secret, policy or role.\n", shortcuts.join("`, `"))
+    format!("\n## Shortcuts\n\n`{}`. `create` never replaces a secret, policy or role.\n", shortcuts.join("`, `"))
 }
 
 fn visible<'a>(path: &str, command: &'a Command) -> Vec<(String, &'a Command)> {
@@ -66,12 +51,11 @@ fn no_visible_verb_or_flag_has_another_standard_spelling() {
         for flag in command.get_arguments().filter(|flag| !flag.is_hide_set()) {
             let Some(name) = flag.get_long() else { continue };
             let takes = |value: &str| flag.get_value_names().unwrap_or_default().iter().any(|known| *known == value);
-            let is_earlier = FLAGS.iter().any(|(_, earlier, _)| *earlier == name) && !OTHER_MEANINGS.contains(&name);
             let is_other_idea = (takes("RECORD") && !name.ends_with("-seq"))
                 || (takes("TIME") && !["at", "since", "until"].contains(&name))
                 || (name == "prefix" && takes("TEXT"))
                 || (name == "force" && flag.get_help().unwrap().to_string().contains("--yes"));
-            if is_earlier || is_other_idea {
+            if is_other_idea {
                 wrong.push(format!("{path} --{name}"));
             }
         }
@@ -103,44 +87,8 @@ fn help_uses_only_standard_words() {
             let _ = write!(text, " {value_names:?} {}", flag.get_help().unwrap());
         }
         wrong.extend(INVENTED_WORDS.iter().filter(|word| text.contains(**word)).map(|word| format!("{path}: {word}")));
-        let flags = text.split([' ', '\n', '`', ',', '.']).filter_map(|word| word.strip_prefix("--"));
-        let earlier = flags.filter(|flag| FLAGS.iter().any(|(_, earlier, group)| earlier == flag && is_within(path, group)));
-        wrong.extend(earlier.map(|flag| format!("{path}: --{flag}")));
-        let examples = AfterHelp::from_command(command).examples;
-        let lines = examples.iter().filter_map(|(line, _)| Some(line.split_once("holdfast ")?.1));
-        for line in lines.chain(text.split('`').skip(1).step_by(2).map(|span| span.trim_start_matches("holdfast "))) {
-            let named = CommandPath::find(&root, &arguments(line));
-            let typed: Vec<_> = named.positions.iter().filter_map(|position| line.split(' ').nth(position - 1)).collect();
-            if RENAMED.iter().chain(SUPERSEDED).any(|(_, earlier)| *earlier == named.path || *earlier == typed.join(" ")) {
-                wrong.push(format!("{path}: {line}"));
-            }
-        }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
-}
-
-#[test]
-fn every_released_spelling_still_parses_and_is_in_the_man_pages() {
-    let mut declared = cli::command();
-    let standard = cli::command_with_aliases();
-    let manual = cli::manual_command();
-    let released: Vec<_> = include_str!("released.txt").lines().filter_map(|line| line.split_once(':')).collect();
-    assert!(released.len() > 300);
-    for (path, flags) in released {
-        let page = find(&manual, path).filter(|page| page.get_name() == split(path).1).unwrap_or_else(|| panic!("{path}"));
-        for flag in flags.split_whitespace().chain(["-h"]) {
-            let line = arguments(&format!("{path} {flag}"));
-            let line = CommandPath::find(&standard, &line).translate(&line);
-            let kind = declared.try_get_matches_from_mut(line).err().map(|error| error.kind());
-            assert!(!matches!(kind, Some(ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand)), "{path} {flag}");
-            let long = flag.strip_prefix("--");
-            assert!(long.is_none() || page.get_arguments().any(|known| known.get_long() == long), "man: {path} {flag}");
-        }
-        for (verb, short) in [(" list", " ls"), (" delete", " rm")].into_iter().filter(|(verb, _)| path.ends_with(verb)) {
-            let named = CommandPath::find(&standard, &arguments(&path.replace(verb, short)));
-            assert_eq!(named.path, path);
-        }
-    }
 }
 
 #[test]
@@ -153,39 +101,18 @@ fn the_tables_name_nothing_that_is_declared_or_missing() {
     for getter in GETTERS {
         assert!(find(&declared, &format!("{} get", getter.group)).is_some(), "{}", getter.group);
     }
-    for (path, earlier) in RENAMED.iter().chain(SUPERSEDED) {
-        assert_eq!(find(&declared, path).map(Command::get_name), Some(split(path).1));
-        assert!(find(&standard, earlier).is_some(), "{earlier}");
-    }
-    for (path, earlier) in RENAMED.iter().filter(|(path, earlier)| split(path).0 != *earlier) {
-        let aliased = (split(path).0 == split(earlier).0).then_some(split(path).1);
-        assert_eq!(find(&declared, earlier).map(Command::get_name), aliased, "{earlier}");
-    }
-    for (name, earlier, path) in FLAGS {
-        let commands = visible(path, find(&declared, path).unwrap());
-        assert!(
-            commands
-                .iter()
-                .flat_map(|(_, command)| command.get_arguments())
-                .any(|flag| flag.get_long() == Some(name) && flag.get_all_aliases() == Some(vec![*earlier])),
-            "{name}"
-        );
-    }
 }
 
 #[test]
-fn an_earlier_or_guessed_command_line_becomes_the_declared_one() {
+fn a_guessed_command_line_becomes_the_declared_one() {
     let standard = cli::command_with_aliases();
     for (typed, expected) in [
         ("whoami -o json", "token get -o json"),
         ("--ca-file status status", "--ca-file status cluster status"),
         ("-qe mv mv mv status", "-qe mv secret move mv status"),
         ("-estage creds --env=stage role ls", "-estage creds --env=stage role list"),
-        ("alert -o json sinks -o json", "alert -o json sink list -o json"),
-        ("pdca settings", "remediation settings get"),
+        ("audit -o json search -o json", "audit -o json query -o json"),
         ("exec java -version -- set", "run java -version -- set"),
-        ("rotate schedule a --never --prefix a", "rotate schedule create a --never --prefix a"),
-        ("machine secret-ids create", "machine secret-id list create"),
         ("policy add a a.yaml", "policy put --if-version=0 a a.yaml"),
         ("pki role show web server", "pki role get web server"),
     ] {
@@ -196,10 +123,6 @@ fn an_earlier_or_guessed_command_line_becomes_the_declared_one() {
 }
 
 #[test]
-fn a_released_command_keeps_its_meaning_for_an_object_that_is_named_like_a_verb() {
-    for line in ["rotate schedule delete --every daily", "machine secret-id list"] {
-        assert!(cli::parse(arguments(line)).is_ok(), "{line}");
-    }
-    let message = cli::parse(arguments("rotate schedule db/a --evry daily")).err().unwrap().to_string();
-    assert!(message.contains("--every"), "{message}");
+fn a_guess_with_two_meanings_is_refused() {
+    assert!(cli::parse(arguments("pipeline show 57")).is_err() && cli::parse(arguments("pipeline view shop")).is_ok());
 }

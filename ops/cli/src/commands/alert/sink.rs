@@ -97,7 +97,7 @@ pub(crate) struct Put {
     #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
     kinds: Vec<String>,
     /// Minimum severity to send: note, warning or critical.
-    #[arg(long = "min-severity", alias = "least", default_value = "warning")]
+    #[arg(long = "min-severity", default_value = "warning")]
     least: String,
 }
 

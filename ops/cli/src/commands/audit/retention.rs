@@ -18,7 +18,6 @@ pub(crate) enum Command {
   holdfast audit retention put 400d -e production
 
 Older records are archived in the backup store when journal.keep_ms is set. They are never deleted.")]
-    #[command(alias = "set")]
     Put {
         /// The minimum age at which records are archived, such as 400d.
         #[arg(value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
@@ -26,7 +25,6 @@ Older records are archived in the backup store when journal.keep_ms is set. They
     },
     /// Remove an environment's minimum, so that only journal.keep_ms applies.
     #[command(after_help = "Examples:\n  holdfast audit retention delete -e staging")]
-    #[command(alias = "unset")]
     Delete,
     /// Show the default and each environment's minimum.
     #[command(after_help = "Examples:\n  holdfast audit retention list")]

@@ -57,7 +57,7 @@ pub(crate) struct Put {
     #[arg(long, conflicts_with_all = ["file", "syslog"])]
     secret_stdin: bool,
     /// CA certificate of the receiver, or a syslog server's own certificate, as PEM (default: the CAs that the nodes trust).
-    #[arg(long = "remote-ca", alias = "receiver-ca", value_name = "FILE", conflicts_with = "file")]
+    #[arg(long = "remote-ca", value_name = "FILE", conflicts_with = "file")]
     receiver_ca: Option<PathBuf>,
     /// Client certificate for the syslog server, as PEM.
     #[arg(long, value_name = "FILE", requires = "client_key", conflicts_with_all = ["file", "http", "splunk"])]

@@ -26,7 +26,6 @@ pub(crate) enum Command {
     Put(Box<Put>),
     /// Show a profile, and what would hinder a request today.
     #[command(after_help = "Examples:\n  holdfast break-glass profile get production-db")]
-    #[command(alias = "show")]
     Get {
         /// The name.
         name: String,

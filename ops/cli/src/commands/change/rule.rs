@@ -28,7 +28,7 @@ pub(crate) struct Require {
     #[arg(long, value_name = "COUNT")]
     approvals: Option<u32>,
     /// Exempt a principal, schedule:TARGET or route:NAME.
-    #[arg(long, alias = "except", value_name = "NAME")]
+    #[arg(long, value_name = "NAME")]
     exclude: Vec<String>,
     /// Remove an exception.
     #[arg(long, value_name = "NAME")]

@@ -50,7 +50,7 @@ Examples:
         #[arg(long, required = true, value_name = "NODE_ID", value_delimiter = ',', value_parser = numbers::parse_id)]
         to: Vec<u64>,
         /// Proceed even if they are fewer than the current voters
-        #[arg(long = "force", alias = "even-so")]
+        #[arg(long = "force")]
         even_so: bool,
     },
     Promote(promote::Promote),

@@ -22,14 +22,12 @@ Store a decoy value first. Keep it out of folders that programs read whole, or e
 pub(crate) enum Command {
     /// Make an existing secret a canary. Its readers cannot tell.
     #[command(after_help = EXAMPLES)]
-    #[command(alias = "add")]
     Create {
         /// The path of the secret.
         path: String,
     },
     /// Make a canary an ordinary secret again.
     #[command(after_help = "Examples:\n  holdfast detect canary delete legacy/aws-root-key -e production")]
-    #[command(alias = "remove")]
     Delete {
         /// The path of the secret.
         path: String,

@@ -31,7 +31,7 @@ pub(crate) struct Silence {
     #[arg(long, value_name = "ENVIRONMENT:PATH", value_parser = NonEmptyStringValueParser::new())]
     secrets: Option<String>,
     /// How long it lasts, at most 366d [default: 24h].
-    #[arg(long = "duration", alias = "for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+    #[arg(long = "duration", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     duration: Option<u64>,
     /// Why, for the audit log and the list of silences.
     #[arg(long, value_name = "TEXT")]

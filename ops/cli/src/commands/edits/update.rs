@@ -77,24 +77,20 @@ fn arguments(id: &'static str, flag_type: FlagType, base: &Arg) -> impl Iterator
     let leak = |text: String| -> &'static str { text.leak() };
     actions(flag_type).iter().map(move |action| {
         let long = base.get_long().unwrap_or(id);
-        let alias = base.get_all_aliases().and_then(|aliases| aliases.first().copied());
         let argument = Arg::new(leak(format!("{action}:{id}")));
         let argument = match (*action, flag_type) {
             // An omitted flag keeps its value here, so the base command's default does not apply.
             (FieldAction::Set, _) => {
                 let help = base.get_help().map(ToString::to_string).unwrap_or_default();
                 let end = [" (default", "; ", ". "].into_iter().filter_map(|mark| help.find(mark)).min().unwrap_or(help.len());
-                argument
-                    .long(leak(long.to_owned()))
-                    .aliases(alias.map(|alias| leak(alias.to_owned())))
-                    .help(help[..end].to_owned())
+                argument.long(leak(long.to_owned())).help(help[..end].to_owned())
             }
             _ => argument
                 .long(leak(format!("{action}-{long}")))
                 .help(format!(
                     "{} this {}{}",
                     if *action == FieldAction::Add { "Add" } else { "Remove" },
-                    alias.unwrap_or(long),
+                    long,
                     if flag_type == FlagType::Rules || long == "allow" { " rule" } else { "" }
                 ))
                 .hide(flag_type == FlagType::List && !["policy", "proxy", "allow"].contains(&long)),

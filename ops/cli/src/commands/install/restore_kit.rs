@@ -17,10 +17,10 @@ use crate::{
 #[derive(Args)]
 pub(in crate::commands) struct RestoreInputs {
     /// Restore to this time, such as 2026-11-22T10:00:00Z.
-    #[arg(long = "at", alias = "at-time", value_name = "TIME")]
+    #[arg(long = "at", value_name = "TIME")]
     at_time: Option<String>,
     /// Restore to this audit record (default: the newest).
-    #[arg(long = "at-seq", alias = "at-revision", value_name = "RECORD", conflicts_with = "at_time")]
+    #[arg(long = "at-seq", value_name = "RECORD", conflicts_with = "at_time")]
     at_revision: Option<u64>,
     /// Restore this named snapshot.
     #[arg(long, conflicts_with_all = ["at_time", "at_revision", "epoch"])]

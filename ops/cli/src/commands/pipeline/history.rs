@@ -1,4 +1,4 @@
-//! `holdfast pipeline runs` and `show`.
+//! `holdfast pipeline history`.
 
 use std::collections::BTreeSet;
 

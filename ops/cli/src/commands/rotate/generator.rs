@@ -18,7 +18,7 @@ pub(super) struct GeneratorFlags {
     #[arg(long, value_delimiter = ',', value_name = "CLASS")]
     classes: Vec<String>,
     /// What a token starts with, such as `sk_live_`.
-    #[arg(long = "value-prefix", alias = "prefix", value_name = "TEXT")]
+    #[arg(long = "value-prefix", value_name = "TEXT")]
     start: Option<String>,
     /// Alphabet of a token: letters (and digits), hex or url (letters, digits, - and _). The default is letters.
     #[arg(long)]

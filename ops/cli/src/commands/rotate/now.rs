@@ -42,7 +42,7 @@ pub(crate) struct Now {
     #[arg(value_name = "PATH", required_unless_present_any = ["folder", "kind", "seen_by", "run"])]
     paths: Vec<String>,
     /// Also rotate all secrets below this folder.
-    #[arg(long = "prefix", alias = "folder")]
+    #[arg(long = "prefix")]
     folder: Option<String>,
     /// Also rotate all secrets of this type; with --prefix, only those below it.
     #[arg(long = "type", value_name = "TYPE", value_parser = NonEmptyStringValueParser::new())]

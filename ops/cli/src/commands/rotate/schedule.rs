@@ -115,9 +115,6 @@ pub(crate) struct Put {
     by_store: bool,
     #[command(flatten)]
     generator: GeneratorFlags,
-    /// Spelled without `create` or `update`, as in 0.3.0, where it replaced the whole schedule.
-    #[arg(skip)]
-    pub(crate) has_no_verb: bool,
 }
 
 impl Put {
@@ -154,8 +151,7 @@ impl Put {
         let existing = client.schedules().list(request).await.context(action)?.schedules;
         let old =
             existing.iter().find(|old| (&old.path, &old.folder, &old.r#type) == (&given.path, &given.folder, &given.r#type));
-        let schedule = update::merge(given.clone(), old.cloned().unwrap_or_default(), &self.unset);
-        let kept_warning = update::kept_warning(&given, &schedule).filter(|_| self.has_no_verb);
+        let schedule = update::merge(given, old.cloned().unwrap_or_default(), &self.unset);
         if schedule.when.is_none() {
             let next = "give --every, --cron, --before-expiry, --after-read or --never";
             return Err(Failure::usage(format!("cannot {}", action()), "a new schedule must say when to rotate", next));
@@ -164,7 +160,7 @@ impl Put {
             check_folder_connection(&schedule, &existing)?;
         }
         let schedule = client.schedules().put(schedule).await.context(action)?;
-        schedule.warning.iter().chain(&kept_warning).for_each(|warning| session.out.warn(warning));
+        schedule.warning.iter().for_each(|warning| session.out.warn(warning));
         session.out.done(&to_json(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule)))
     }
 }

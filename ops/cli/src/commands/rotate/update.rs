@@ -4,9 +4,6 @@
 use clap::ValueEnum;
 use proto_client::v1;
 
-/// What the server stores if no grace period is given.
-const GRACE_MS_DEFAULT: (u64, u64) = (3_600_000, 86_400_000);
-
 /// An option of a schedule that can be removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Setting {
@@ -67,33 +64,6 @@ pub(super) fn merge(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting
         strategy,
         ..given
     }
-}
-
-/// Returns a warning that lists the options carried over from the old schedule: those in `merged` but not in `given`, except the
-/// connection and default values.
-pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Option<String> {
-    let grace = |schedule: &v1::Schedule| {
-        let max = given_or(schedule.grace_ms_max, GRACE_MS_DEFAULT.1.max(schedule.grace_ms_min));
-        (given_or(schedule.grace_ms_min, GRACE_MS_DEFAULT.0.min(max)), max)
-    };
-    let generator = |schedule: &v1::Schedule| {
-        let current = schedule.generator.clone().unwrap_or_default();
-        v1::ValueGenerator { alphabet: given_or(current.alphabet, "letters".to_owned()), keeps_form: false, ..current }
-    };
-    let options = [
-        ("--unset window", given.window != merged.window),
-        ("--unset time-zone", given.time_zone != merged.time_zone),
-        ("--unset grace", grace(given) != grace(merged)),
-        ("--unset generate", generator(given) != generator(merged)),
-        ("--strategy graceful", given.strategy != merged.strategy && merged.strategy() != Some(v1::RotationStrategy::Graceful)),
-    ];
-    let flags: Vec<&str> = options.into_iter().filter_map(|(flag, is_kept)| is_kept.then_some(flag)).collect();
-    (!flags.is_empty()).then(|| {
-        format!(
-            "omitted options were kept. To reset them, add {}; to keep them quietly, use `rotate schedule update`",
-            flags.join(" ")
-        )
-    })
 }
 
 /// Merges generator options. If a kind is given, only the old options that apply to it are kept.

@@ -130,10 +130,10 @@ pub(crate) struct Audit {
     #[arg(long = "name", value_name = "PATH")]
     path: Option<String>,
     /// From this time: 2h (ago), 2026-11-01, or RFC 3339.
-    #[arg(long = "since", alias = "from", value_name = "TIME", value_parser = parse_time_arg)]
+    #[arg(long = "since", value_name = "TIME", value_parser = parse_time_arg)]
     since: Option<String>,
     /// Up to this time. A date includes that whole day.
-    #[arg(long = "until", alias = "to", value_name = "TIME", value_parser = parse_end_time)]
+    #[arg(long = "until", value_name = "TIME", value_parser = parse_end_time)]
     until: Option<String>,
     /// At most this many records [default: 1000 on a terminal, otherwise all].
     #[arg(long, value_name = "COUNT")]

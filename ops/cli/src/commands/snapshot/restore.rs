@@ -26,10 +26,10 @@ pub(crate) struct Restore {
     #[arg(long, value_name = "FOLDER")]
     prefix: Option<String>,
     /// Restore to this audit record (default: the newest snapshot).
-    #[arg(long = "at-seq", alias = "at-revision", value_name = "RECORD", conflicts_with = "at_time")]
+    #[arg(long = "at-seq", value_name = "RECORD", conflicts_with = "at_time")]
     at_revision: Option<u64>,
     /// Restore to this point in time: 2h (ago), 2026-11-22T10:00:00Z.
-    #[arg(long = "at", alias = "at-time", value_name = "TIME", value_parser = time::parse_time)]
+    #[arg(long = "at", value_name = "TIME", value_parser = time::parse_time)]
     at_time: Option<u64>,
     /// Restore from the snapshot with this name.
     #[arg(long, conflicts_with_all = ["at_revision", "at_time"])]

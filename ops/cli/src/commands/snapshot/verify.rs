@@ -1,4 +1,4 @@
-//! `holdfast snapshot inspect` and `verify`.
+//! `holdfast snapshot get` and `verify`.
 
 use std::{
     io::{self, Write},

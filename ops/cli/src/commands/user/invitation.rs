@@ -38,7 +38,7 @@ pub(crate) struct Invite {
     #[arg(long, conflicts_with_all = ["policies", "roles"])]
     no_policy: bool,
     /// How long the link is valid, at most a week (default: 3d).
-    #[arg(long = "link-ttl", alias = "valid-for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+    #[arg(long = "link-ttl", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     valid_for: Option<u64>,
 }
 
@@ -52,7 +52,7 @@ pub(crate) struct Reset {
     #[arg(long)]
     totp: bool,
     /// How long the link is valid, at most a week (default: 3d).
-    #[arg(long = "link-ttl", alias = "valid-for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
+    #[arg(long = "link-ttl", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     valid_for: Option<u64>,
 }
 
