@@ -94,7 +94,7 @@ class Recounts(Case):
             self.assertIn("rely on report.json", done.stdout)
 
     def test_a_report_of_a_newer_release_is_neither_valid_nor_invalid_unless_it_was_changed(self) -> None:
-        report = {**self.report(f"--template {REPOSITORY}/ops/cli/report"), "layout_digest": "another"}
+        report = {**self.report(), "layout_digest": "another"}
         script = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))
         self.assertEqual(
             ("holdfast {}.{}.{}".format(*script["RELEASE"]), script["REPORT_FORMAT"]),
@@ -117,14 +117,6 @@ class Recounts(Case):
                 self.assertEqual([one for one in (": valid", "INVALID", "NOT VERIFIED") if one in said], [verdict])
         self.sh("echo >> report/report.json")
         self.both_say("report.json was changed")
-
-    def test_a_report_can_have_the_controls_that_the_verifiers_of_0_3_0_know(self):
-        self.assertEqual(self.report("--controls-of 0.3.0")["controls_digest"][:16], "323ea3a8a21941b1")
-        self.both_say("", codes=(0, 0))
-
-    def test_a_report_can_have_the_controls_that_the_verifiers_of_0_5_0_know(self):
-        self.assertEqual(self.report("--controls-of 0.5.0")["controls_digest"][:16], "adb785387a00cb1e")
-        self.both_say("", codes=(0, 0))
 
     def both_say(self, words, codes=(8, 1)):
         for verifier, code in zip(VERIFIERS, codes, strict=True):

@@ -2,7 +2,7 @@
 //!
 //! Format: `"HFN1"`, the file count (one byte), then for each file: name length (one byte), name, content length (four bytes, big
 //! endian), contents. Names and modes come from a fixed list, so a package cannot write to any other path. A package with a file
-//! that earlier releases do not know needs a newer ticket version (`ticket.rs`), because the package is seen only after its
+//! that is new to the list needs a newer ticket version (`ticket.rs`), because the package is seen only after its
 //! ticket is consumed.
 
 use std::{

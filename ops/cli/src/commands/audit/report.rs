@@ -8,13 +8,13 @@ mod catalog;
 mod cluster_state;
 mod counts;
 pub(super) mod folder;
-mod format;
 mod identities;
 mod model;
 mod notices;
 pub(super) mod recount;
 mod render;
 mod reviews;
+mod stored;
 mod tables;
 mod verdict;
 
@@ -34,7 +34,7 @@ use crate::{
     output::time,
     settings::Session,
 };
-use catalog::{Catalog, Release};
+use catalog::Catalog;
 use cluster_state::Names;
 use counts::Counts;
 use folder::Folder;
@@ -68,9 +68,6 @@ pub(crate) struct Report {
     /// A folder with your own controls.toml, report.html or README.txt, which replace the built-in ones.
     #[arg(long, value_name = "DIR")]
     template: Option<PathBuf>,
-    /// Use the controls of this earlier release, so that its verifiers accept the report.
-    #[arg(long, value_name = "RELEASE", conflicts_with = "template")]
-    controls_of: Option<Release>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -103,8 +100,7 @@ impl Report {
             return Err(Failure::usage("cannot report on this period", why, "give a period such as --since 365d"));
         }
         let templates = Templates::load(self.template.as_deref())?;
-        let chosen = self.controls_of.map(Release::controls).or(templates.controls.as_deref());
-        let mut catalog = Catalog::parse(chosen.unwrap_or(catalog::CURRENT), self.framework.word())?;
+        let catalog = Catalog::parse(templates.controls.as_deref().unwrap_or(catalog::CURRENT), self.framework.word())?;
         let mut folder = Folder::new(&self.out)?;
         let client = session.client().await?;
         let checkpoint = checkpoint::create(session, &client).await?;
@@ -112,15 +108,8 @@ impl Report {
         let to_ms = self.until.unwrap_or(0);
         let request = v1::SummarizeRequest { from_ms, to_ms, from_seq: 0, to_seq: checkpoint.last_seq };
         let mut names = Names::new();
-        let (mut counts, mut summary) = Counts::fetch(session, &client, request, &mut names).await?;
-        if chosen.is_none() && !format::tests_new_feature(&catalog, &counts) {
-            // The newer questions would have nothing to test, and would only keep 0.5.0 from verifying the report.
-            catalog = Catalog::parse(Release::V0_5.controls(), self.framework.word())?;
-        }
-        let notes = format::number_new_operations(&catalog, &mut counts);
-        catalog.excluded.extend(notes);
-        // Older servers do not know the operations that the approvals check queries.
-        if summary.checks_version >= 2 && catalog.has_check(approvals::CHECK) {
+        let (counts, mut summary) = Counts::fetch(session, &client, request, &mut names).await?;
+        if catalog.has_check(approvals::CHECK) {
             let period_ms = from_ms..self.until.unwrap_or(u64::MAX);
             summary.checks.push(approvals::fetch(&client, period_ms, counts.oldest, checkpoint.last_seq).await?);
         }
@@ -146,8 +135,14 @@ impl Report {
         if catalog.has_check(reviews::CHECK) {
             claims["checks"][reviews::CHECK] = reviews::check(&counts);
         }
-        let sources =
-            model::Sources { catalog: &catalog, counts: &counts, records: &records, last: checkpoint.last_seq, claims: &claims };
+        let sources = model::Sources {
+            format: model::FORMAT,
+            catalog: &catalog,
+            counts: &counts,
+            records: &records,
+            last: checkpoint.last_seq,
+            claims: &claims,
+        };
         let mut report = sources.report();
         report["names"] = cluster_state::referenced_names(&report, &names);
         folder.add(folder::CHECKPOINT, checkpoint.text.clone());
@@ -255,11 +250,8 @@ mod tests {
     #[test]
     fn the_verifiers_know_the_built_in_controls() {
         for framework in Framework::value_variants() {
-            for controls in [catalog::CURRENT, Release::V0_5.controls()] {
-                let parsed = Catalog::parse(controls, framework.word()).unwrap();
-                let digest = parsed.digest(&format::required_by(&parsed).into());
-                assert!(catalog::is_built_in(&digest), "add {digest} to BUILT_IN_CONTROLS in ops/audit/verify-audit.py");
-            }
+            let digest = Catalog::parse(catalog::CURRENT, framework.word()).unwrap().digest(&model::FORMAT.into());
+            assert!(catalog::is_built_in(&digest), "add {digest} to BUILT_IN_CONTROLS in ops/audit/verify-audit.py");
         }
     }
 

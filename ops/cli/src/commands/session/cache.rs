@@ -13,7 +13,7 @@ use crate::{
     settings::Session,
 };
 
-/// Released SDKs send this: fields may be added, but none renamed.
+/// The Python SDK sends this: fields may be added, but none renamed.
 #[derive(Deserialize)]
 struct Request {
     /// If set, the request describes what the SDK got from the cluster. Cache entries that differ are read again, and nothing is

@@ -30,24 +30,6 @@ const CHECKS: [&str; 14] = [
     super::reviews::CHECK,
 ];
 
-/// An earlier release whose built-in controls differ from the current ones.
-#[derive(Clone, Copy, clap::ValueEnum)]
-pub(super) enum Release {
-    #[value(name = "0.3.0")]
-    V0_3,
-    #[value(name = "0.5.0")]
-    V0_5,
-}
-
-impl Release {
-    pub(super) fn controls(self) -> &'static str {
-        match self {
-            Release::V0_3 => include_str!("../../../../report/released/controls-0.3.0.toml"),
-            Release::V0_5 => include_str!("../../../../report/released/controls-0.5.0.toml"),
-        }
-    }
-}
-
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ControlsFile {

@@ -17,8 +17,6 @@ use crate::{
 /// Maximum number of identities listed, to keep `report.json` well below the verifier's size limit. The checks examine all of
 /// them.
 const LISTED_MAX: usize = 20_000;
-/// The checks that an older server (without `checks_version`) performs only in part.
-const PARTIAL_CHECKS: [&str; 5] = ["break-glass-exposures", "leavers", "lockout", "rotation", "second-factors"];
 
 /// The display names of people who log in through an identity provider, by principal.
 pub(super) type Names = BTreeMap<String, String>;
@@ -46,10 +44,6 @@ pub(super) async fn fetch(
     }
     let mut checks = [summary.checks.clone(), identities::run_checks(&identities, &omissions)].concat();
     checks.extend(summary.coverage.as_ref().map(|coverage| build_check("complete-log", 1, gaps(Some(coverage)), &[])));
-    for entry in checks.iter_mut().filter(|entry| summary.checks_version == 0 && PARTIAL_CHECKS.contains(&entry.name.as_str())) {
-        entry.not_covered =
-            format!("The server's release tests only a part of this. {}", entry.not_covered).trim_end().to_owned();
-    }
     identities.retain(identities::is_listed);
     if identities.len() > LISTED_MAX {
         omissions.push(format!(

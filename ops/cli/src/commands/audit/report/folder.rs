@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 
 use super::{
     catalog::{self, Catalog},
-    format::NEWEST,
+    model::FORMAT,
     render::Templates,
 };
 use crate::{
@@ -132,7 +132,7 @@ fn verify_files(
     let manifest = String::from_utf8_lossy(&manifest);
     let listed = verify_manifest(path, &manifest)?;
     let report: Value = serde_json::from_slice(&read(REPORT)?).unwrap_or_default();
-    let newer_format = report["format"].as_u64().filter(|format| *format > NEWEST);
+    let newer_format = report["format"].as_u64().filter(|format| *format > FORMAT);
     let no_records = serde_json::Map::new();
     let records = if newer_format.is_some() { Some(&no_records) } else { report["evidence"].as_object() };
     let records =
@@ -157,7 +157,7 @@ fn verify_files(
     }
     history.add_checkpoint(path, &head);
     if let Some(format) = newer_format {
-        return Err(VerifyError::TooNew(format!("it has format {format}, and the newest known one is {NEWEST}")));
+        return Err(VerifyError::TooNew(format!("it has format {format}, and the newest known one is {FORMAT}")));
     }
     if report["checkpoint"]["root"] != checkpoint.document["checkpoint"]["root"] {
         return Err(format!("{REPORT} is not for {CHECKPOINT}").into());

@@ -11,10 +11,13 @@ use serde_json::{Map, Value, json};
 use super::{
     catalog::{Catalog, Control, Question},
     counts::{Counts, Group},
-    format,
     verdict::{Assessment, Verdict},
 };
 use crate::{commands::audit::evidence::parse_time_ms, output::time};
+
+/// The format of new reports. Increment it when the same records produce a different report. A new name for an operation is
+/// such a difference.
+pub(super) const FORMAT: u64 = 3;
 
 const DAY_MS: u64 = 86_400_000;
 /// Maximum number of bars in a chart. For a longer period, each bar covers several days.
@@ -22,6 +25,8 @@ const BARS_MAX: u32 = 62;
 const ACTORS_MAX: usize = 10;
 
 pub(super) struct Sources<'a> {
+    /// [`FORMAT`], or that of the stored report that is recomputed.
+    pub(super) format: u64,
     pub(super) catalog: &'a Catalog,
     pub(super) counts: &'a Counts,
     /// The fields of the proven records.
@@ -83,15 +88,14 @@ impl Sources<'_> {
         let outcomes: Map<_, _> = Outcome::ALL.into_iter().map(Outcome::word).map(outcome_entry).collect();
         let all: Vec<_> = self.counts.groups.values().collect();
         let framework = &self.catalog.framework;
-        let format = format::required_by(self.catalog);
         let count = |verdict: Verdict| {
             self.catalog.questions.values().filter(|question| self.assess(question).verdict() == verdict).count()
         };
         json!({
             "schema": "holdfast/v1",
             "framework": { "id": self.catalog.id, "title": framework.title, "scope": framework.scope },
-            "format": format,
-            "controls_digest": self.catalog.digest(&format.into()),
+            "format": self.format,
+            "controls_digest": self.catalog.digest(&self.format.into()),
             "period": {
                 "since": time::utc(since_ms),
                 "until": time::utc(until_ms),
@@ -145,7 +149,7 @@ impl Sources<'_> {
             "id": control.id,
             "title": control.title,
             "verdict": verdict,
-            "result": legacy_result(exceptions, has_records),
+            "result": result(exceptions, has_records),
             "exceptions": exceptions,
             "questions": control.questions,
             "requirements": control.requirements,
@@ -180,7 +184,7 @@ impl Sources<'_> {
             "verdict": assessment.verdict(),
             "findings": assessment.findings,
             "not_covered": assessment.gaps,
-            "result": legacy_result(exceptions, !groups.is_empty()),
+            "result": result(exceptions, !groups.is_empty()),
             "count": total(&groups),
             "exceptions": exceptions,
             "note": (!note.is_empty()).then_some(note),
@@ -206,8 +210,8 @@ pub(super) fn requested_period(report: &Value) -> Range<u64> {
     parse_time_ms(&report["requested"]["since"]).unwrap_or(0)..parse_time_ms(&report["requested"]["until"]).unwrap_or(u64::MAX)
 }
 
-/// Computes the `result` field, which remains for compatibility. `verdict` supersedes it.
-fn legacy_result(exceptions: u64, has_records: bool) -> &'static str {
+/// Computes the `result` field, which is coarser than `verdict`. Stored reports have it, and a recount compares it.
+fn result(exceptions: u64, has_records: bool) -> &'static str {
     match (exceptions, has_records) {
         (1.., _) => "exceptions",
         (0, true) => "evidence",

@@ -22,7 +22,7 @@ pub(super) const CHECK: &str = "provider-notices";
 /// The member of `report.json` that lists the leavers.
 pub(super) const FIELD: &str = "reported_leavers";
 const NOTICE: &str = "scim.notice";
-pub(super) const ENDED: &str = "offboard.access-ended";
+const ENDED: &str = "offboard.access-ended";
 const AMBIGUOUS: &str = "scim.ambiguous";
 /// The time that the assertion in `controls.toml` allows.
 const ALLOWED_MS: u64 = 86_400_000;

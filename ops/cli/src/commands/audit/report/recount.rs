@@ -10,9 +10,9 @@ use super::{
     cluster_state,
     counts::{Counts, Group},
     folder::VerifiedReport,
-    format,
     model::{self, Sources},
     reviews,
+    stored::{self, has_verdicts},
 };
 use crate::commands::audit::{
     evidence::{self, VerifiedClaim, parse_time_ms},
@@ -98,13 +98,13 @@ impl<'a> Recount<'a> {
             .into_iter()
             .map(|((number, outcome), group)| ((evidence::operation_name(number), outcome.word().to_owned()), group));
         let mut counts = Counts { groups: named.collect(), oldest: self.oldest };
-        format::number_new_operations(catalog, &mut counts);
+        let format = stored::adapt_counts(content, catalog, &mut counts);
         if catalog.has_check(reviews::CHECK)
             && let Some(found) = difference(&content["checks"][reviews::CHECK], &reviews::check(&counts), &[])
         {
             return Err(format!("the export contradicts it: report.checks.{}{found}", reviews::CHECK));
         }
-        let expected = Sources { catalog, counts: &counts, records, last: head.last(), claims: content }.report();
+        let expected = Sources { format, catalog, counts: &counts, records, last: head.last(), claims: content }.report();
         let is_capped = counts.groups.values().any(|group| group.actors.len() > SERVER_ACTORS_MAX);
         let (compared, found) = if has_verdicts(content) {
             ("counts and verdicts", difference(content, &expected, if is_capped { &["principals", "actors"] } else { &[] }))
@@ -136,11 +136,6 @@ impl<'a> Recount<'a> {
             "the export does not lead to its record {end}, so the two could be of different histories: give a full export"
         ))
     }
-}
-
-/// Whether this release can recompute the report's verdicts, and not only its counts.
-fn has_verdicts(report: &Value) -> bool {
-    report["format"].as_u64() >= Some(format::OF_0_5)
 }
 
 /// Extracts the counts that every report format has.
