@@ -6,7 +6,7 @@
 //! The one exception is a field that `required` or a `${…}` names, if no source has exactly that name.
 //!
 //! ```text
-//! let Some(view) = ProjectView::open(session)? else { return without_project() };
+//! let Some(view) = ProjectView::open(session, LocalFiles::All)? else { return without_project() };
 //! let mut reader = Reader::online(session, &client);
 //! let list = view.list(&mut reader).await?;
 //! ```
@@ -22,7 +22,6 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
-    sync::Once,
 };
 
 pub(crate) use self::{
@@ -34,7 +33,7 @@ use crate::{
     delivery::{Reader, SelectedVariables, Selection},
     exit::Failure,
     output::Output,
-    settings::{PROJECT_FILE, ProjectFile, Session},
+    settings::{ProjectFile, Session},
 };
 
 /// A project's sources of variables in one environment. Opening it reads only local files.
@@ -43,54 +42,38 @@ pub(crate) struct ProjectView {
     pub(crate) environment: String,
     root: PathBuf,
     selection: Selection,
+    /// Why [`LocalFiles::Usable`] left out a file, for each such file.
+    pub(crate) ignored: Vec<String>,
+}
+
+/// Which of a project's local files a view includes.
+#[derive(Clone, Copy)]
+pub(crate) enum LocalFiles {
+    All,
+    /// All but the personal override: the project as colleagues and deployments have it.
+    Team,
+    /// All but those that are missing or invalid. [`Session::project_view`] opens this view.
+    Usable,
 }
 
 impl ProjectView {
-    /// Opens the project in the session's environment. `None` unless a project file names a source of variables.
-    pub(crate) fn open(session: &Session) -> Result<Option<ProjectView>, Failure> {
-        Ok(ProjectView::open_any(session)?.filter(|view| view.file.has_variables()))
-    }
-
-    /// Like [`ProjectView::open`], also for a project without variables.
-    pub(crate) fn open_any(session: &Session) -> Result<Option<ProjectView>, Failure> {
+    /// Opens the project in the session's environment. `None` outside a project.
+    pub(crate) fn open(session: &Session, files: LocalFiles) -> Result<Option<ProjectView>, Failure> {
         let Some(root) = session.project_root() else { return Ok(None) };
         let file = ProjectFile::read(root)?;
         let environment = session.environment()?;
-        let selection = project_selection(root, &file, &environment)?;
-        Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
+        let mut ignored = Vec::new();
+        let selection = match files {
+            LocalFiles::All => project_selection(root, &file, &environment)?,
+            LocalFiles::Team => team_selection(root, &file, &environment)?,
+            LocalFiles::Usable => sources::usable_selection(root, &file, &environment, &mut ignored)?,
+        };
+        Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection, ignored }))
     }
 
-    /// Like [`ProjectView::open_any`], for commands on stored secrets: it leaves out a local file that is missing or invalid.
-    pub(crate) fn open_available(session: &Session) -> Result<Option<ProjectView>, Failure> {
-        // One command may open the view several times.
-        static WARNED: Once = Once::new();
-        let Some(root) = session.project_root() else { return Ok(None) };
-        let file = ProjectFile::read(root)?;
-        let environment = session.environment()?;
-        let mut unusable = Vec::new();
-        let mut selection = sources::team_selection_with(root, &file, &environment, &mut |failure| {
-            unusable.push(format!("ignoring one of env_files in {PROJECT_FILE}: {failure:#}"));
-            Ok(())
-        })?;
-        if let Err(failure) = personal_override::add(&mut selection, root, &file, &environment) {
-            unusable.push(format!("ignoring the personal override: {failure:#}"));
-        }
-        if !unusable.is_empty() {
-            WARNED.call_once(|| unusable.iter().for_each(|warning| session.out.warn(warning)));
-        }
-        Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
-    }
-
-    /// Like [`ProjectView::open`], without the personal override: the project as colleagues and deployments have it.
-    pub(crate) fn open_for_team(session: &Session) -> Result<Option<ProjectView>, Failure> {
-        let Some(root) = session.project_root() else { return Ok(None) };
-        let file = ProjectFile::read(root)?;
-        if !file.has_variables() {
-            return Ok(None);
-        }
-        let environment = session.environment()?;
-        let selection = team_selection(root, &file, &environment)?;
-        Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
+    /// Whether the project file names a source of variables.
+    pub(crate) fn has_variables(&self) -> bool {
+        self.file.has_variables()
     }
 
     /// Accepts that these folders have no secrets.

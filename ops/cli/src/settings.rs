@@ -21,7 +21,7 @@ mod unquoted;
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock},
+    sync::{Arc, Mutex, OnceLock},
     time::Duration,
 };
 
@@ -41,7 +41,7 @@ pub(crate) use self::{
     unquoted::Unquoted,
 };
 pub(crate) use crate::xdg::{EnvLookup, cache_home, state_home};
-use crate::{exit::Failure, output::Output, secret_file, xdg::xdg_dir};
+use crate::{exit::Failure, output::Output, project_view::ProjectView, secret_file, xdg::xdg_dir};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:7100";
 
@@ -60,6 +60,8 @@ pub(crate) struct Session {
     project_root: Option<PathBuf>,
     project_environment: Arc<OnceLock<String>>,
     project_folder: Arc<OnceLock<Option<String>>>,
+    /// What [`Session::project_view`] has opened, one for each environment.
+    project_views: Arc<Mutex<Vec<Arc<ProjectView>>>>,
     profile_environment: Option<String>,
     ca_file: Option<PathBuf>,
     certificate: Option<(PathBuf, PathBuf)>,

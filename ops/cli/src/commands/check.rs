@@ -15,7 +15,7 @@ use crate::{
     dev_session::Project,
     exit::{Exit, Failure},
     output::table,
-    project_view::{ProjectView, Source, VariableList},
+    project_view::{LocalFiles, ProjectView, Source, VariableList},
     settings::{OVERRIDE_FILE, PROJECT_FILE, Session},
 };
 
@@ -49,7 +49,7 @@ pub(crate) struct Check {
 
 impl Check {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (Some(root), Some(mut view)) = (session.project_root(), ProjectView::open_any(session)?) else {
+        let (Some(root), Some(mut view)) = (session.project_root(), ProjectView::open(session, LocalFiles::All)?) else {
             let why = format!("neither this directory nor one above it has {PROJECT_FILE}");
             return Err(Failure::usage("there is no project to check", why, "run `holdfast init FOLDER --require NAME`"));
         };
@@ -118,7 +118,9 @@ impl Check {
         if !list.variables.values().any(|variable| matches!(variable.source, Source::Override { .. })) {
             return Ok(Vec::new());
         }
-        let Some(team) = ProjectView::open_for_team(session)? else { return Ok(Vec::new()) };
+        let Some(team) = ProjectView::open(session, LocalFiles::Team)?.filter(ProjectView::has_variables) else {
+            return Ok(Vec::new());
+        };
         let team_list = team.list(reader).await?;
         findings::find(reader, &team, &team_list, &self.allow).await
     }

@@ -25,7 +25,7 @@ use crate::{
     output::Format,
     permissions::has_permission,
     process::Signals,
-    project_view::ProjectView,
+    project_view::{LocalFiles, ProjectView},
     resolver::Purpose,
     secret_file::write_atomically,
     secret_path::folder,
@@ -107,7 +107,7 @@ impl Export {
             super::file_name::check(&client, &out.to_string_lossy(), &session.environment()?).await?;
         }
         if self.prefix.is_empty() {
-            if let Some(view) = ProjectView::open(session)? {
+            if let Some(view) = ProjectView::open(session, LocalFiles::All)?.filter(ProjectView::has_variables) {
                 return self.export_project(session, &client, view).await;
             }
             if session.explicit_environment().is_none() {

@@ -28,8 +28,25 @@ pub(crate) fn team_selection(root: &Path, file: &ProjectFile, environment: &str)
     team_selection_with(root, file, environment, &mut Err)
 }
 
+/// Like [`project_selection`], without the local files that are missing or invalid. Adds a warning for each to `ignored`.
+pub(super) fn usable_selection(
+    root: &Path,
+    file: &ProjectFile,
+    environment: &str,
+    ignored: &mut Vec<String>,
+) -> Result<Selection, Failure> {
+    let mut selection = team_selection_with(root, file, environment, &mut |failure| {
+        ignored.push(format!("ignoring one of env_files in {PROJECT_FILE}: {failure:#}"));
+        Ok(())
+    })?;
+    if let Err(failure) = personal_override::add(&mut selection, root, file, environment) {
+        ignored.push(format!("ignoring the personal override: {failure:#}"));
+    }
+    Ok(selection)
+}
+
 /// Like [`team_selection`]. `on_unusable` decides whether an env file's failure is an error.
-pub(super) fn team_selection_with(
+fn team_selection_with(
     root: &Path,
     file: &ProjectFile,
     environment: &str,

@@ -57,7 +57,13 @@ impl Project {
         self.files.iter().for_each(|(name, text)| std::fs::write(folder.path().join(name), text).unwrap());
         let file = ProjectFile::parse(folder.path(), &self.project)?;
         let selection = project_selection(folder.path(), &file, self.environment())?;
-        Ok(ProjectView { file, environment: self.environment().to_owned(), root: folder.path().to_owned(), selection })
+        Ok(ProjectView {
+            file,
+            environment: self.environment().to_owned(),
+            root: folder.path().to_owned(),
+            selection,
+            ignored: Vec::new(),
+        })
     }
 
     /// A reader that has a cache instead of a cluster.

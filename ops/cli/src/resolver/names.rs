@@ -1,5 +1,7 @@
 //! The names of a project's variables, for commands that must also work without the list permission.
 
+use std::sync::Arc;
+
 use futures::future::try_join_all;
 use proto_client::Client;
 
@@ -15,7 +17,7 @@ use crate::{
 
 /// A project's view in one environment, with its variables.
 pub(crate) struct ProjectNames {
-    pub(crate) view: ProjectView,
+    pub(crate) view: Arc<ProjectView>,
     /// It has the listings, so reading a variable needs no further one.
     pub(crate) reader: Reader,
     pub(crate) list: VariableList,
@@ -34,7 +36,7 @@ impl ProjectNames {
     /// Lists the folders of the project. `None` outside a project.
     pub(crate) async fn load(session: &Session, client: &Client, environment: &str) -> Result<Option<ProjectNames>, Failure> {
         let session = session.clone().with_environment(environment);
-        let Some(view) = ProjectView::open_available(&session)? else { return Ok(None) };
+        let Some(view) = session.project_view()? else { return Ok(None) };
         let mut reader = Reader::online(&session, client);
         let mut folders = Vec::new();
         for text in view.file.folders() {

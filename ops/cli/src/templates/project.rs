@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::{
     delivery::{Reader, Source},
     exit::{Exit, Failure},
-    project_view::ProjectView,
+    project_view::{LocalFiles, ProjectView},
     settings::{OVERRIDE_FILE, PROJECT_FILE},
     value::Plain,
 };
@@ -24,7 +24,7 @@ impl ProjectVariables {
             return Ok(());
         }
         if self.view.is_none() {
-            self.view = ProjectView::open(reader.settings())?;
+            self.view = ProjectView::open(reader.settings(), LocalFiles::All)?.filter(ProjectView::has_variables);
         }
         let view = self.view.as_ref().ok_or_else(|| {
             let why = format!("it needs a {PROJECT_FILE} with a folder in the working directory or above it");

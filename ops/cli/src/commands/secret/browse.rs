@@ -11,7 +11,6 @@ use crate::{
     commands::{PAGE_ENTRIES_MAX, folder},
     exit::{ErrorContext, Failure},
     output::{table, time},
-    project_view::ProjectView,
     resolver::{self, Purpose},
     settings::Session,
 };
@@ -56,7 +55,7 @@ impl List {
         } else {
             // A deleted secret is no variable.
             if !self.deleted
-                && let Some(view) = ProjectView::open_available(session)?.filter(|view| view.file.has_variables())
+                && let Some(view) = session.project_view()?.filter(|view| view.has_variables())
             {
                 return variable_list::show_all(session, &client, &view, self.limit).await;
             }

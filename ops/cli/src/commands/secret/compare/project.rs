@@ -11,7 +11,7 @@ use crate::{
     commands::{bulk, permissions::test_permissions},
     delivery::Reader,
     exit::{Exit, Failure},
-    project_view::{Problem, ProjectView, VariableList},
+    project_view::{LocalFiles, Problem, ProjectView, VariableList},
     settings::{OVERRIDE_FILE, Session},
     transfer::{FileFormat, join_truncated},
     value::Plain,
@@ -31,7 +31,9 @@ impl Side {
     /// Lists the variables. `None` unless there is a project with variables.
     pub(super) async fn open(session: &Session, client: &Client, environment: &str) -> Result<Option<Side>, Failure> {
         let session = session.clone().with_environment(environment);
-        let Some(view) = ProjectView::open_for_team(&session)? else { return Ok(None) };
+        let Some(view) = ProjectView::open(&session, LocalFiles::Team)?.filter(ProjectView::has_variables) else {
+            return Ok(None);
+        };
         if environment == view.file.environment && session.project_root().is_some_and(|root| root.join(OVERRIDE_FILE).exists()) {
             session.out.note(&format!("the comparison leaves out your {OVERRIDE_FILE}"));
         }
