@@ -57,7 +57,7 @@ def measure(seconds: int, is_continuous: bool) -> Run:
             while bench.poll() is None:
                 time.sleep(1)
                 unsaved = max([unsaved, *cluster.metric("holdfast_backup_unsaved_seconds")])
-        row = json.loads(figures.read_text())["rows"][0]
+        row = json.loads(figures.read_text())["cases"][0]
         if row["errors"] or any(cluster.home.glob("backups/continuous/*/*.entry")) != is_continuous:
             sys.exit(f"writes failed, or the continuous backup did not run as configured: {row}")
         writes = sum(cluster.metric('holdfast_operations_total{operation="secret.put"'))

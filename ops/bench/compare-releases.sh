@@ -33,7 +33,7 @@ round() { # name, work, where its figures go
     "$new/ops-bench" --attach "$home/$1/kit/client.toml" --only "$2" --in-flight 64 --seconds 3 --rounds 1 --policies 0 --json "$home/round.json" > /dev/null
     settle "$1"
     ticks=$(($(used "$1") - ticks)) records=$(($(records "$1") - records))
-    rate=$(python3 -c 'import json, sys; print(json.load(sys.stdin)["rows"][0]["per_second"])' < "$home/round.json")
+    rate=$(python3 -c 'import json, sys; print(json.load(sys.stdin)["cases"][0]["per_second"])' < "$home/round.json")
     echo "$ticks $records $rate" >> "$3"
     # Otherwise the nodes would take their idle snapshots during later rounds.
     if [ "$2" = writes ]; then for node in 1 2 3; do ask "$1" cluster raft-snapshot --node "$node" -q > /dev/null; done; fi

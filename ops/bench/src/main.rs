@@ -7,9 +7,6 @@
 //!
 //! Measured requests are never retried: an error is counted and reported, and fails the run. Only end-to-end tasks use the
 //! shipped clients with their retries. The program never kills a process that it did not start.
-//!
-//! Some JSON keys, flags and flag values differ from the Rust names (`stage` for the testbed, `work` for the workload, `many` for
-//! batch reads, `foreign` for background CPU load). They were released in 0.5.0, so `serde` and `clap` attributes keep them.
 
 mod arguments;
 mod costs;

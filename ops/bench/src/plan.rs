@@ -75,7 +75,6 @@ pub(crate) enum Workload {
 /// A workload at one concurrency. Each case is one row of the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Case {
-    #[serde(rename = "work")]
     pub(crate) workload: Workload,
     /// The number of concurrent requests, or of reads in flight on all streams.
     pub(crate) in_flight: usize,

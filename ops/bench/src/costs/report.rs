@@ -9,7 +9,6 @@ use crate::results::report::write_table;
 #[derive(Serialize)]
 pub(super) struct Report {
     pub(super) percent: u64,
-    #[serde(rename = "figures")]
     pub(super) metrics: Vec<Metric>,
 }
 

@@ -28,10 +28,8 @@ pub(super) struct CheckSummary {
     /// The number of secrets seeded before the first fault that still exist.
     pub(super) secrets: u64,
     /// The number of violations. A passing run has none.
-    #[serde(rename = "broken")]
     pub(super) violations_total: u64,
     /// Descriptions of the first violations.
-    #[serde(rename = "complaints")]
     pub(super) violations: Vec<String>,
 }
 

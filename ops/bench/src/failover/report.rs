@@ -48,7 +48,6 @@ struct Row {
     /// The slowest single writer of each round.
     writer_p50_ms: f64,
     writer_max_ms: f64,
-    #[serde(rename = "comeback_max_ms")]
     rejoin_max_ms: f64,
     terms_max: u64,
     gaps_ms: Vec<f64>,

@@ -17,24 +17,19 @@ use crate::results::{
 /// The results of a run, as `--json` writes them. Times are in microseconds.
 #[derive(Serialize)]
 pub(super) struct Report {
-    /// A description of the servers. The JSON key is the released name.
-    #[serde(rename = "stage")]
+    /// A description of the servers.
     testbed: String,
     seconds: u64,
     rounds: u64,
     /// The number of rounds that were discarded because other processes used too much CPU.
-    #[serde(rename = "rounds_thrown_away")]
     pub(super) rounds_discarded: usize,
     /// The limit for the CPU share of unrelated ("foreign") processes, above which a round is discarded.
-    #[serde(rename = "foreign_percent_max")]
     background_percent_max: u64,
     /// The median share of the machine used by the servers that were not under load.
-    #[serde(rename = "waiting_cpu_share")]
     idle_cpu_share: f64,
     ratios: Vec<Ratio>,
     systems: Vec<SystemResult>,
-    /// Results other than throughput, such as memory and latency. The JSON key is the released name.
-    #[serde(rename = "amounts")]
+    /// Results other than throughput, such as memory and latency.
     metrics: Vec<Metric>,
     /// Cases for which every round was discarded.
     pub(super) missing: Vec<String>,
@@ -64,7 +59,6 @@ pub(super) struct Metric {
 /// One system's results for one case.
 #[derive(Serialize)]
 struct SystemResult {
-    #[serde(rename = "work")]
     workload: Workload,
     in_flight: usize,
     system: System,

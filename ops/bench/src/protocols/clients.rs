@@ -23,9 +23,7 @@ use crate::{
 #[serde(rename_all = "snake_case")]
 pub(super) enum Protocol {
     Grpc,
-    #[serde(rename = "rest_one")]
     RestHttp1,
-    #[serde(rename = "rest_two")]
     RestHttp2,
     /// The Vault API over HTTP/1.1, which most of its clients use.
     Vault,

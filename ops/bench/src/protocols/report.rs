@@ -25,7 +25,6 @@ pub(super) struct Report {
     rounds: u64,
     in_flight: u64,
     ratios: Vec<Ratio>,
-    #[serde(rename = "ways")]
     protocols: Vec<ProtocolRow>,
     scrapes: ScrapeStats,
 }
@@ -33,7 +32,6 @@ pub(super) struct Report {
 /// The results of one protocol.
 #[derive(Serialize)]
 struct ProtocolRow {
-    #[serde(rename = "way")]
     protocol: Protocol,
     #[serde(flatten)]
     stats: SummaryStats,

@@ -23,7 +23,6 @@ pub(super) struct Report {
     snapshot_bytes: u64,
     phases: Vec<Phase>,
     /// Seconds from the loss of the data to the first successful read.
-    #[serde(rename = "answered_s")]
     first_read_s: f64,
     /// Seconds from the loss of the data until all three nodes have caught up.
     recovered_s: f64,
@@ -33,7 +32,6 @@ pub(super) struct Report {
 /// One step of the run.
 #[derive(Debug, Serialize)]
 pub(super) struct Phase {
-    #[serde(rename = "what")]
     name: &'static str,
     seconds: f64,
     /// The memory of the largest node in MiB: at the end of the phase, and its peak.

@@ -12,7 +12,6 @@ use crate::{
 #[derive(Serialize)]
 pub(crate) struct Summary {
     pub(crate) about: Conditions,
-    #[serde(rename = "rows")]
     pub(crate) cases: Vec<CaseResult>,
     pub(crate) ratios: Vec<Ratio>,
 }
@@ -20,8 +19,7 @@ pub(crate) struct Summary {
 /// The conditions of the run.
 #[derive(Serialize)]
 pub(crate) struct Conditions {
-    /// A description of the servers. The JSON key is the released name.
-    #[serde(rename = "stage")]
+    /// A description of the servers.
     pub(crate) testbed: String,
     pub(crate) file_system: String,
     pub(crate) seconds: u64,
@@ -31,7 +29,6 @@ pub(crate) struct Conditions {
     /// The leader at the start of the run, and at the end if it changed.
     pub(crate) leaders: Vec<String>,
     /// The largest share of the machine that other processes used in any trial, if known.
-    #[serde(rename = "foreign_cpu_share_max")]
     pub(crate) background_cpu_share_max: Option<f64>,
 }
 
@@ -64,7 +61,6 @@ pub(crate) struct SummaryStats {
     pub(crate) errors: u64,
     pub(crate) first_error: Option<String>,
     /// The share of the machine that unrelated ("foreign") processes used, if known.
-    #[serde(rename = "foreign_cpu_share")]
     pub(crate) background_cpu_share: Option<f64>,
 }
 
@@ -80,9 +76,7 @@ pub(crate) struct NodeShare {
 pub(crate) struct Ratio {
     pub(crate) name: String,
     pub(crate) median: f64,
-    #[serde(rename = "least")]
     pub(crate) min: f64,
-    #[serde(rename = "most")]
     pub(crate) max: f64,
     /// The design goal, if there is one.
     pub(crate) goal: Option<Goal>,

@@ -49,11 +49,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(1);
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(super) struct FloodStats {
     pub(super) connections: u64,
-    #[serde(rename = "half_messages")]
     pub(super) partial_messages: u64,
     pub(super) refused_calls: u64,
     /// The CPU time of the flood process itself.
-    #[serde(rename = "processor_seconds")]
     pub(super) cpu_seconds: f64,
 }
 

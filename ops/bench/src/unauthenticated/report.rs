@@ -21,20 +21,16 @@ pub(super) struct Report {
     addresses: u32,
     #[serde(flatten)]
     flood: FloodStats,
-    /// Without the flood. The JSON key is the released name.
-    #[serde(rename = "alone")]
+    /// Without the flood.
     baseline: Latencies,
-    /// During the flood. The JSON key is the released name.
-    #[serde(rename = "beside")]
+    /// During the flood.
     flooded: Latencies,
     failed: u64,
     first_failure: Option<String>,
     /// The relative increase of the p99 latency of all requests.
     slower_by: f64,
     /// The average number of cores that the servers used.
-    #[serde(rename = "servers_busy_alone")]
     server_cores_baseline: f64,
-    #[serde(rename = "servers_busy_beside")]
     server_cores_flooded: f64,
     memory_grown_mib: f64,
     records: u64,
