@@ -10,8 +10,7 @@ PATH=$tools/bin:$PATH
 checked() { git ls-files --cached --others --exclude-standard -- "$@" | grep -vxFf ops/checks/unlinted.txt || true; }
 
 status=0
-# ops/drill* are links.
-mapfile -t shell < <(checked '*.sh' .ci/run ':!:ops/drill*')
+mapfile -t shell < <(checked '*.sh' .ci/run)
 shellcheck --external-sources --source-path=SCRIPTDIR "${shell[@]}" || status=1
 
 mapfile -t python < <(checked '*.py')

@@ -1,1 +1,0 @@
-../../cluster-tests/drills/audit-streams.sh

@@ -1,1 +1,0 @@
-../../../cluster-tests/drills/detection-limit.sh

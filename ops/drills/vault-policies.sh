@@ -1,1 +1,0 @@
-../../cluster-tests/drills/vault-policies.sh
