@@ -28,9 +28,6 @@ pub const FINAL_METADATA: &str = "holdfast-final";
 /// The metadata key by which a node states that a failed proxy call did not reach the upstream server. Only such a call may be repeated.
 pub const NOT_SENT_METADATA: &str = "holdfast-not-sent";
 
-/// The highest operation number that release 0.5.0 knows. `RecordGroup.operation` and its reports give no name to a higher one.
-pub const NEWEST_OPERATION_OF_0_5: u16 = 993;
-
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 
