@@ -1,10 +1,12 @@
 //! The macro that turns the table into the enum `Reason` and its methods.
 
-/// An entry is `Variant "code" Kind { fields } => (message, as for format!);`.
+/// An entry is `Variant "code" Kind { fields } => (message, as for format!);`. One that the previous release lacks
+/// has `since LEVEL` after its kind.
 macro_rules! reasons {
     ($(
         $(#[$doc:meta])+
-        $variant:ident $code:literal $kind:ident { $($(#[$field_doc:meta])+ $field:ident: $type:ty,)* } => ($($message:tt)+);
+        $variant:ident $code:literal $kind:ident $(since $level:literal)?
+        { $($(#[$field_doc:meta])+ $field:ident: $type:ty,)* } => ($($message:tt)+);
     )+) => {
         /// Why a request failed, where code acts on that. Its `Display` is the message, whose wording may change.
         #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -30,6 +32,15 @@ macro_rules! reasons {
             pub fn kind(&self) -> Kind {
                 match self {
                     $(Reason::$variant { .. } => Kind::$kind,)+
+                }
+            }
+
+            /// The feature level from which every member of a cluster can decode it, or 0 if every member can.
+            #[must_use]
+            pub fn level(&self) -> u32 {
+                match self {
+                    $($(Reason::$variant { .. } => $level,)?)+
+                    _ => 0,
                 }
             }
 

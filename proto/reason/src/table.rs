@@ -340,7 +340,7 @@ reasons! {
     } => ("{detail}");
 
     /// The value, or one of its fields, is empty, and the request does not have `allow_empty`.
-    EmptyValue "empty-value" Invalid {
+    EmptyValue "empty-value" Invalid since 20 {
         /// The secret's path.
         path: String,
         /// What is empty, as text: `the value`, or a field.
@@ -348,13 +348,13 @@ reasons! {
     } => ("{detail} of {path} is empty, which usually comes from an unset variable; to store it, set allow_empty");
 
     /// The request has `keep_fields`, and the newest version has a field that the new value lacks.
-    DroppedFields "dropped-fields" Invalid {
+    DroppedFields "dropped-fields" Invalid since 20 {
         /// The secret's path.
         path: String,
     } => ("{path} has fields that the new value lacks, and they would be dropped");
 
     /// The request has `distinct_variable`, and another secret has the variable name of the new one.
-    SameVariable "same-variable" Conflict {
+    SameVariable "same-variable" Conflict since 20 {
         /// The new secret's path.
         path: String,
         /// The path of the secret that exists.
@@ -362,7 +362,7 @@ reasons! {
     } => ("{path} would have the same variable name as {name}");
 
     /// The change has risks that the request does not accept. Nothing was changed.
-    UnacceptedRisk "unaccepted-risk" Invalid {
+    UnacceptedRisk "unaccepted-risk" Invalid since 20 {
         /// The kinds of those risks, separated by commas, as the header `holdfast-accept-risks` takes them.
         kinds: String,
         /// The risks, as text.

@@ -118,7 +118,7 @@ fn entries(table: &syn::File) -> Result<Vec<Entry>, String> {
     call.parse_body_with(parse_entries).map_err(|error| error.to_string())
 }
 
-/// Parses each `/// doc  Variant "code" Kind { fields } => (message);`.
+/// Parses each `/// doc  Variant "code" Kind [since LEVEL] { fields } => (message);`.
 fn parse_entries(input: ParseStream<'_>) -> syn::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     while !input.is_empty() {
@@ -126,6 +126,9 @@ fn parse_entries(input: ParseStream<'_>) -> syn::Result<Vec<Entry>> {
         input.parse::<Ident>()?;
         let code = input.parse::<LitStr>()?.value();
         let kind = input.parse::<Ident>()?.to_string();
+        if input.parse::<Option<Ident>>()?.is_some() {
+            input.parse::<syn::LitInt>()?;
+        }
         let fields = input.parse::<FieldsNamed>()?;
         input.parse::<Token![=>]>()?;
         input.parse::<TokenTree>()?;
