@@ -154,8 +154,8 @@ pub enum Command {
         subject: String,
         rejection: Rejection,
     },
-    /// Bootstraps a new cluster. Valid only on an empty state.
-    Found(Box<BootstrapSpec>),
+    /// Never sent. It keeps the positions of the later variants, by which members encode them.
+    Reserved,
     Keys(Box<KeysCommand>),
     Identity(Box<IdentityCommand>),
     Guard(Box<GuardCommand>),
@@ -186,7 +186,7 @@ pub enum Command {
     CatchUp,
     Recovery(Box<RecoveryCommand>),
     Rotation(Box<RotationCommand>),
-    /// Lists who has read this secret. Needs [`READERS_LEVEL`](crate::members::READERS_LEVEL).
+    /// Lists who has read this secret.
     AskReaders {
         environment: EnvironmentName,
         path: SecretPath,
@@ -197,35 +197,35 @@ pub enum Command {
     },
     /// A command of one of the areas in `crate::areas`.
     Area(Box<AreaCommand>),
-    /// A command that is part of a Vault API request. Needs [`ACL_LEVEL`](crate::operation::ACL_LEVEL).
+    /// A command that is part of a Vault API request.
     Vault {
         request: Arc<AclRequest>,
         command: Box<Command>,
     },
-    /// Writes a policy or role only if it is at the expected version. It needs `RECOVERY_LEVEL`.
+    /// Writes a policy or role only if it is at the expected version.
     Conditional {
         expect: Expectation,
         command: Box<Command>,
     },
-    /// Transactions in several environments, all or nothing. It needs `RECOVERY_LEVEL`.
+    /// Transactions in several environments, all or nothing.
     TransactMany {
         parts: Vec<(EnvironmentName, Vec<TransactItem>)>,
     },
-    /// Bootstraps a new cluster at this feature level. Only older releases still send `Found`, which starts at level 0.
+    /// Bootstraps a new cluster at this feature level. Valid only on an empty state.
     FoundAtLevel {
         founding: Box<BootstrapSpec>,
         level: u32,
     },
-    /// A command that the node derived from the client's request, with its retry semantics. It needs `FINAL_ANSWERS_LEVEL`.
+    /// A command that the node derived from the client's request, with its retry semantics.
     Attempt {
         attempt: Attempt,
         command: Box<Command>,
     },
-    /// Several `Copy` or `Move` commands, all or nothing. It needs `FOLDERS_LEVEL`.
+    /// Several `Copy` or `Move` commands, all or nothing.
     Transfer {
         commands: Vec<Command>,
     },
-    /// A watch of named secrets, and of a folder if there is a `prefix`. It needs `FOLDERS_LEVEL`.
+    /// A watch of named secrets, and of a folder if there is a `prefix`.
     WatchPaths {
         environment: EnvironmentName,
         paths: Vec<SecretPath>,

@@ -13,9 +13,8 @@ use crate::decide::{
 use crate::event::Event;
 use crate::identity::{IdentityEvent, user_principal};
 use crate::ids::{Accessor, PrincipalName, RequestId, Revision, Stamp, Times, TokenHash};
-use crate::operation::ROLE_IDS_LEVEL;
 use crate::record::Digest;
-use crate::rejection::{REASONS_LEVEL, Rejection};
+use crate::rejection::Rejection;
 use crate::role_ids;
 use crate::state::{ApplyError, FinalAnswer, State};
 use crate::token::Token;
@@ -167,7 +166,7 @@ impl Head {
         adapt_reply(&mut reply, level);
         let actor = actor(&original, token.as_deref(), &events);
         let mut source = break_glass::tagged_source(&self.state, presented.as_deref(), meta.source);
-        if level >= ROLE_IDS_LEVEL && events.iter().any(|event| role_ids::masked(event).is_some()) {
+        if events.iter().any(|event| role_ids::masked(event).is_some()) {
             source.insert(0, role_ids::FLAG);
         }
         let decision = Decision {
@@ -189,14 +188,11 @@ impl Head {
     /// Builds the refusal event and the events that accompany it.
     fn refusal_events(&self, context: &Context, command: &Command, rejection: &Rejection) -> Vec<Event> {
         let mut events = vec![refusal(command, rejection)];
-        if let Event::Refused { operation, subject, .. } = &mut events[0] {
-            if let Command::Login(login) = command
-                && let Some(machine) = identity::login::machine_of(&self.state, login)
-            {
-                *subject = machine.to_string();
-            }
-            // Members of an older release read the record, too.
-            *operation = operation.for_level(self.state.members().level());
+        if let Event::Refused { subject, .. } = &mut events[0]
+            && let Command::Login(login) = command
+            && let Some(machine) = identity::login::machine_of(&self.state, login)
+        {
+            *subject = machine.to_string();
         }
         if matches!(rejection, Rejection::AgainstRule { .. }) {
             events.extend(guard::inspection::inspection_reads(&self.state, command, rejection));
@@ -208,13 +204,13 @@ impl Head {
     }
 }
 
-/// Gives the rejections in `events` the form in which this feature level records them.
+/// Gives the rejections in `events` their code and message, in a form that every member at this feature level can decode.
 fn record_rejections(events: &mut [Event], level: u32) {
     for event in events.iter_mut().filter(|event| matches!(event, Event::Refused { .. })) {
-        let masked = (level >= REASONS_LEVEL).then(|| role_ids::masked(event)).flatten();
+        let masked = role_ids::masked(event);
         let Event::Refused { rejection, .. } = event else { continue };
         rejection.adapt_to_level(level);
-        if level >= REASONS_LEVEL && !matches!(rejection, Rejection::Recorded(_)) {
+        if !matches!(rejection, Rejection::Recorded(_)) {
             // Role ids are masked before the message is worded, so that masking need not find them in it.
             let message = match &masked {
                 Some(Event::Refused { rejection: masked, .. }) => masked.to_string(),
@@ -225,7 +221,7 @@ fn record_rejections(events: &mut [Event], level: u32) {
     }
 }
 
-/// The reply may go to a member of an older release.
+/// The reply may go to a member of the previous release.
 fn adapt_reply(reply: &mut Result<CommandReply, Rejection>, level: u32) {
     match reply {
         Err(rejection) => rejection.adapt_to_level(level),
@@ -253,7 +249,7 @@ fn actor(command: &Command, token: Option<&Token>, events: &[Event]) -> Option<P
         return Some(integration);
     }
     match command {
-        Command::Found(_) | Command::FoundAtLevel { .. } | Command::System(_) => PrincipalName::parse(SYSTEM_PRINCIPAL).ok(),
+        Command::FoundAtLevel { .. } | Command::System(_) => PrincipalName::parse(SYSTEM_PRINCIPAL).ok(),
         Command::Login(_) => events.iter().find_map(|event| match event {
             // An invitation was accepted.
             Event::Identity(IdentityEvent::UserPasswordSet { name, .. }) => Some(user_principal(name)),

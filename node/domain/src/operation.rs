@@ -64,19 +64,7 @@ use effect::Flag;
 use serde::{Deserialize, Serialize};
 
 pub use effect::{Effect, GrantClass};
-pub use levels::COMPARISONS_LEVEL;
-pub use levels::DEPARTURES_LEVEL;
-pub use levels::GENERATORS_LEVEL;
-pub use levels::LIFECYCLE_LEVEL;
-pub use levels::MAINTENANCE_LEVEL;
-pub use levels::SCOPED_TOKENS_LEVEL;
-pub use levels::SINK_ROUTING_LEVEL;
-pub use levels::{
-    ACL_LEVEL, APPROVALS_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, CREDENTIALS_LEVEL, CUBBYHOLE_LEVEL, EMERGENCIES_LEVEL,
-    ENTITIES_LEVEL, EVIDENCE_LEVEL, FINAL_ANSWERS_LEVEL, FOLDERS_LEVEL, ISSUED_KEYS_LEVEL, LDAP_LEVEL, LEASES_LEVEL,
-    NEWEST_LEVEL, PEOPLE_LEVEL, PKI_LEVEL, PROXIES_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_CANCEL_LEVEL, ROTATION_LEVEL,
-    SAFE_DEFAULTS_LEVEL, SSH_LEVEL, STANDBY_LEVEL, TRANSIT_LEVEL,
-};
+pub use levels::{NEWEST_LEVEL, SAFE_DEFAULTS_LEVEL};
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.

@@ -8,7 +8,7 @@ mod message;
 mod recording;
 
 pub use proto_reason::{Access, Kind as RejectionKind, NO_RULE, ObjectKind, Reason, SYSTEM};
-pub use recording::{REASONS_LEVEL, RecordedRejection};
+pub use recording::RecordedRejection;
 
 use crate::ids::{BadName, Revision, SecretPath};
 use crate::stored::rejections::{audit_text, recognize, released_noun};
@@ -72,7 +72,7 @@ pub enum Rejection {
     Limit(String),
     /// The request id was used for something else.
     RequestReused(Revision),
-    /// The released form of [`Reason::NoAccess`].
+    /// [`Reason::NoAccess`] in old events.
     Violation {
         /// The caller.
         principal: String,
@@ -90,7 +90,7 @@ pub enum Rejection {
         /// How long to wait before retrying.
         retry_ms: u64,
     },
-    /// The released form of [`Reason::SealedEnvironment`] and [`Reason::ProtectiveSeal`].
+    /// [`Reason::SealedEnvironment`] and [`Reason::ProtectiveSeal`] in old events.
     Sealed {
         /// The sealed environment or node.
         what: String,
@@ -133,9 +133,9 @@ pub enum Rejection {
         /// How to propose it.
         advice: String,
     },
-    /// An entry of the table of reasons. Only members from `REASONS_LEVEL` on can decode it.
+    /// An entry of the table of reasons.
     Reason(Box<Reason>),
-    /// Any other variant, as events have it from `REASONS_LEVEL` on.
+    /// Any other variant, as events have it.
     Recorded(Box<RecordedRejection>),
 }
 
@@ -219,7 +219,7 @@ impl Rejection {
         }
     }
 
-    /// Its entry in the table of reasons, if it has one. That is also found for old records and for replies of older members.
+    /// Its entry in the table of reasons, if it has one. That is also found for old records.
     #[must_use]
     pub fn reason(&self) -> Option<Reason> {
         match self.unrecorded() {

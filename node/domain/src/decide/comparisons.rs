@@ -9,7 +9,6 @@ use super::disclosure::read_record;
 use crate::event::Event;
 use crate::guard::Reuse;
 use crate::ids::EnvironmentName;
-use crate::operation::COMPARISONS_LEVEL;
 use crate::policy::{AccessContext, Capability};
 use crate::secret::Secret;
 use crate::state::State;
@@ -106,9 +105,9 @@ impl State {
         others.filter_map(move |(id, name)| Some((name, &**self.environments.get(name)?.secret_by_id(id)?)))
     }
 
-    /// The record of a use of a value. Below `COMPARISONS_LEVEL` it is always a read, which older members can decode.
+    /// The record of a use of a value.
     pub(crate) fn use_record(&self, environment: &EnvironmentName, secret: &Secret, version: u64, usage: ValueUse) -> Event {
-        if usage == ValueUse::Confirmed || self.members.level() < COMPARISONS_LEVEL {
+        if usage == ValueUse::Confirmed {
             return read_record(environment, secret, version);
         }
         let is_promoted = usage == ValueUse::Promoted;

@@ -8,7 +8,6 @@ use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::identity::{IdentityEvent, LoginSource};
 use crate::ids::PrincipalName;
-use crate::operation::DEPARTURES_LEVEL;
 use crate::policy::ROOT;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -32,7 +31,7 @@ impl State {
     /// permission.
     ///
     /// # Errors
-    /// While a member runs an earlier release, or if a login needs an entity to be disabled and cannot get one.
+    /// If a login needs an entity to be disabled and cannot get one.
     pub fn departure_events(&self, context: &Context, person: &Leaver, cause: &str) -> Result<Vec<Event>, Rejection> {
         self.departure_by(DecidedBy::Holdfast, context, person, cause)
     }
@@ -44,7 +43,6 @@ impl State {
         person: &Leaver,
         cause: &str,
     ) -> Result<Vec<Event>, Rejection> {
-        self.check_feature(DEPARTURES_LEVEL, "ending a person's access")?;
         let entities = &self.areas.entities;
         let mut logins = entities.principals_below(person.entity.into_iter().collect());
         logins.extend(person.principals.iter().flat_map(|principal| entities.all_logins_of(principal)));

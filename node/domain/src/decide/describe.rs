@@ -62,7 +62,7 @@ fn describe(command: &Command) -> (Operation, String, String) {
         C::AskReaders { environment, path } => secret(Operation::AuditReaders, environment, path),
         C::Cluster { operation, node } => system(*operation, format!("node-{node}")),
         C::Malformed { operation, environment, subject, .. } => (*operation, environment.clone(), subject.clone()),
-        C::Found(_) | C::FoundAtLevel { .. } => system(Operation::Found, String::new()),
+        C::Reserved | C::FoundAtLevel { .. } => system(Operation::Found, String::new()),
         C::PutRole { name, .. } => system(Operation::RolePut, name.to_string()),
         C::ReadRole { name } => system(Operation::RoleRead, name.to_string()),
         C::ListRoles => system(Operation::RoleList, String::new()),

@@ -9,7 +9,6 @@ use crate::event::Event;
 use crate::ids::EnvironmentName;
 use crate::keys::KeysEvent;
 use crate::limits;
-use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::policy::vault_settings::{AUTH_MOUNTS, MOUNTS, VAULT_ENV};
 use crate::rejection::{Reason, Rejection};
@@ -25,7 +24,6 @@ impl RequestContext<'_> {
     pub(super) fn delete_environment(&self, name: &EnvironmentName) -> DecideResult {
         let state = self.state;
         self.permit_system(Capability::Environments, name.as_str())?;
-        state.check_level(Operation::EnvironmentDelete)?;
         let environment = state.environment(name)?;
         if name.as_str() == VAULT_ENV {
             return Err(Rejection::invalid(format!("{VAULT_ENV} stores the settings of the Vault API and cannot be deleted")));

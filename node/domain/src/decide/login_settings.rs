@@ -13,9 +13,6 @@ use crate::rejection::Rejection;
 use crate::secret::SecretMetadata;
 use crate::state::State;
 
-/// From this feature level on, every member marks the writes of those routes.
-const LOGIN_SETTINGS_LEVEL: u32 = 19;
-
 const USE_THE_ROUTE: &str =
     "only a holder of the policy root may change a login setting as a secret: use sys/auth/ or auth/ of the Vault API instead";
 
@@ -36,7 +33,7 @@ pub(super) fn check_rotation(state: &State, events: &[Event]) -> Result<(), Reje
 }
 
 fn first_changed<'e>(state: &State, events: &'e [Event]) -> Option<&'e SecretPath> {
-    events.iter().find_map(|event| changed_setting(state, event)).filter(|_| state.members().level() >= LOGIN_SETTINGS_LEVEL)
+    events.iter().find_map(|event| changed_setting(state, event))
 }
 
 /// The login setting whose effect the event changes. Descriptions, tags and old versions have no effect on logins.

@@ -16,9 +16,8 @@ pub(crate) fn system_command(state: &State, context: &Context, command: &Members
     let record_ctx = RecordContext { seq: state.revision(), stamp: context.stamp, actor: None, level: state.members.level };
     let events = match command {
         MembersSystemCommand::See { members } => membership_changes(state, members)?,
-        MembersSystemCommand::MarkStandbys { nodes, is_marked } => standby_marks(state, nodes, *is_marked)?,
+        MembersSystemCommand::MarkStandbys { nodes, is_marked } => standby_marks(state, nodes, *is_marked),
         MembersSystemCommand::AutoPromote { node } => {
-            state.check_level(Operation::MemberAutoPromote)?;
             vec![MembersEvent::AutoPromotionRequested { node: NodeName::from_id(*node) }]
         }
         MembersSystemCommand::Announce { node, build } => {
@@ -59,9 +58,8 @@ fn membership_changes(state: &State, members: &[(u64, Placement)]) -> Result<Vec
     Ok(new.chain(removed.map(|node| MembersEvent::MemberLeft { node: NodeName::from_id(*node) })).collect())
 }
 
-fn standby_marks(state: &State, nodes: &[u64], is_marked: bool) -> Result<Vec<MembersEvent>, Rejection> {
-    state.check_level(Operation::StandbyMarked)?;
+fn standby_marks(state: &State, nodes: &[u64], is_marked: bool) -> Vec<MembersEvent> {
     let changed = nodes.iter().copied().filter(|node| state.members.is_marked_standby(*node) != is_marked);
     let event = |node| if is_marked { MembersEvent::StandbyMarked { node } } else { MembersEvent::StandbyUnmarked { node } };
-    Ok(changed.map(NodeName::from_id).map(event).collect())
+    changed.map(NodeName::from_id).map(event).collect()
 }

@@ -196,7 +196,6 @@ pub(crate) fn decide_as(
     command: Command,
 ) -> Result<(Vec<Event>, CommandReply), Rejection> {
     let command = match command {
-        Command::Found(spec) => return bootstrap::initialize(state, context, *spec, 0),
         Command::FoundAtLevel { founding: spec, level } => return bootstrap::initialize(state, context, *spec, level),
         Command::Login(login) => return log_in(state, context, &login),
         Command::System(system_command) => {
@@ -293,7 +292,8 @@ fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
         Command::Area(command) => areas::decide(ctx, &command),
         Command::Rotation(command) => ctx.decide_rotation(*command),
         Command::Vault { .. } | Command::Attempt { .. } => Err(Rejection::invalid("a command belongs to one request at most")),
-        Command::Found(_) | Command::FoundAtLevel { .. } | Command::Login(_) | Command::System(_) => {
+        Command::Reserved => Err(Rejection::invalid("this command does not exist")),
+        Command::FoundAtLevel { .. } | Command::Login(_) | Command::System(_) => {
             Err(Rejection::invalid("this request must be sent without a token"))
         }
     }

@@ -5,7 +5,7 @@ use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
 use crate::members::READ_NODE_IDS;
-use crate::operation::{FOLDERS_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::policy::{Capability, Verdict};
 use crate::rejection::Rejection;
 
@@ -28,7 +28,6 @@ impl RequestContext<'_> {
     /// Decides a watch of named secrets, which need not exist. Only the first path is recorded, because a client cache resends
     /// the whole list whenever it adds a secret.
     pub(super) fn watch_paths(&self, environment: EnvironmentName, paths: &[SecretPath], prefix: Option<String>) -> DecideResult {
-        self.state.check_feature(FOLDERS_LEVEL, "watching named secrets")?;
         let Some(first) = paths.first().filter(|_| paths.len() <= limits::WATCH_PATHS_MAX) else {
             return Err(Rejection::invalid(format!("a watch can name 1 to {} secrets", limits::WATCH_PATHS_MAX)));
         };
@@ -51,7 +50,6 @@ impl RequestContext<'_> {
             return Err(Rejection::invalid(format!("a journal query can be at most {} bytes", limits::TEXT_BYTES_MAX)));
         }
         self.permit_system(Capability::Audit, "")?;
-        self.state.check_level(operation)?;
         Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))
     }
 
@@ -83,7 +81,6 @@ impl RequestContext<'_> {
         let verdict = |subject: &str| self.state.evaluate(&self.access(), Capability::Cluster, None, subject);
         let is_read_node = is_for_read_nodes && verdict(&subject) == Verdict::NoRule && verdict(READ_NODES).is_allowed();
         self.permit_system(Capability::Cluster, if is_read_node { READ_NODES } else { &subject })?;
-        self.state.check_level(operation)?;
         if operation == Operation::ClusterAddLearner {
             self.state.check_node_id(node)?;
         }

@@ -23,10 +23,7 @@ impl RequestContext<'_> {
             RecoveryCommand::Ask { operation, subject } => self.permit_snapshots(operation, subject),
             RecoveryCommand::Restore { environment, subject } => self.restore_in_place(environment, subject),
             RecoveryCommand::ReportDrill(drill) => self.report_drill(drill),
-            RecoveryCommand::UploadBranch => {
-                let observed = self.observe_system(Capability::Cluster, Operation::BranchUpload, subject)?;
-                self.state.check_level(Operation::BranchUpload).map(|()| observed)
-            }
+            RecoveryCommand::UploadBranch => self.observe_system(Capability::Cluster, Operation::BranchUpload, subject),
             RecoveryCommand::CloseBranch { epoch } => self.close_branch(epoch),
         }
     }
@@ -57,7 +54,6 @@ impl RequestContext<'_> {
 
     fn close_branch(&self, epoch: u32) -> DecideResult {
         self.permit_system(Capability::Cluster, BRANCHES)?;
-        self.state.check_level(Operation::BranchClose)?;
         failback(self.state, epoch)?;
         Ok((vec![Event::Recovery(RecoveryEvent::BranchClosed { epoch })], CommandReply::Done))
     }
@@ -92,7 +88,6 @@ pub(crate) fn system_command(state: &State, _context: &Context, command: &Recove
             RecoveryEvent::SnapshotSaved(Box::new(saved))
         }
         RecoverySystemCommand::KeepBranch(branch) => {
-            state.check_level(Operation::BranchKept)?;
             let others = failback(state, branch.epoch)?.nodes.iter().filter(|node| **node != branch.node).count();
             if others >= limits::MEMBERS_MAX || branch.voters.len() > limits::MEMBERS_MAX {
                 return Err(Rejection::invalid(format!("a branch comes from at most {} nodes", limits::MEMBERS_MAX)));

@@ -4,7 +4,6 @@ use super::RequestContext;
 use crate::folder::Folder;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
-use crate::members::PRUNE_GRACE_LEVEL;
 use crate::policy::vault_settings::{VAULT_ENV, kv_config_target};
 use crate::policy::{AccessContext, Capability, Verdict};
 use crate::rejection::Rejection;
@@ -135,7 +134,7 @@ impl RequestContext<'_> {
         now: Stamp,
     ) -> u64 {
         let oldest = (newest + 1).saturating_sub(kept);
-        let Some(secret) = existing.filter(|_| self.state.members.level() >= PRUNE_GRACE_LEVEL) else { return oldest };
+        let Some(secret) = existing else { return oldest };
         let writer = self.state.areas.entities.all_logins_of(&self.token.principal);
         let Some(spared) = secret.protected_below(oldest, &writer, now) else { return oldest };
         let may_destroy =

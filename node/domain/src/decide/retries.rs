@@ -11,12 +11,9 @@ use crate::event::Event;
 use crate::identity::IdentityCommand;
 use crate::ids::{Revision, Stamp};
 use crate::keys::KeysReply;
-use crate::operation::{FINAL_ANSWERS_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::rejection::{Rejection, RejectionKind};
 use crate::state::{FinalAnswer, Receipt, State};
-
-/// From this feature level on, a receipt's fingerprint includes the token.
-const TOKEN_FINGERPRINT_LEVEL: u32 = 2;
 
 /// Whether a rejection is final. After the others, clients may send the same request again.
 fn is_final(rejection: &Rejection) -> bool {
@@ -51,12 +48,9 @@ fn short_hash(parts: &[&[u8]]) -> u64 {
 
 impl Context {
     /// The fingerprint in a receipt. It includes the token, so that another token of the same principal cannot test a guess of the value.
-    /// The leader adds that, because the nodes that receive a request may be at different levels for a moment.
-    fn receipt_fingerprint(&self, state: &State) -> u64 {
+    fn receipt_fingerprint(&self) -> u64 {
         match self.credential {
-            Some(credential) if self.fingerprint != 0 && state.members.level() >= TOKEN_FINGERPRINT_LEVEL => {
-                short_hash(&[&self.fingerprint.to_be_bytes(), &credential])
-            }
+            Some(credential) if self.fingerprint != 0 => short_hash(&[&self.fingerprint.to_be_bytes(), &credential]),
             _ => self.fingerprint,
         }
     }
@@ -74,8 +68,8 @@ impl Context {
     /// The [`fingerprint`](crate::Decision::fingerprint) of a decision. Only the leader chooses what is final, so that nodes of two
     /// releases cannot disagree about it.
     pub(crate) fn recorded_fingerprint(&self, state: &State, is_authenticated: bool, events: &[Event]) -> u64 {
-        if state.members.level() < FINAL_ANSWERS_LEVEL || leaves_receipt(events) {
-            return self.receipt_fingerprint(state);
+        if leaves_receipt(events) {
+            return self.receipt_fingerprint();
         }
         let is_remembered = || match events.first() {
             // A refused read can be the answer to a change that it is part of.
@@ -119,10 +113,10 @@ impl RequestContext<'_> {
     }
 
     pub(super) fn replay_receipt(&self, receipt: &Receipt, command: &Command) -> DecideResult {
-        // A read has no fingerprint, and never matches. Receipts of the first feature level do not include the token.
+        // A read has no fingerprint, and never matches. The oldest stored receipts do not include the token.
         let fingerprint = self.context.fingerprint;
         let same = fingerprint != 0
-            && [fingerprint, self.context.receipt_fingerprint(self.state)].contains(&receipt.fingerprint)
+            && [fingerprint, self.context.receipt_fingerprint()].contains(&receipt.fingerprint)
             && receipt.actor == self.token.principal;
         if !same {
             return Err(Rejection::RequestReused(receipt.index));

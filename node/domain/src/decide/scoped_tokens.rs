@@ -6,14 +6,13 @@
 
 use super::{RequestContext, areas, describe_briefly};
 use crate::command::{Command, TokenSpec};
-use crate::operation::{Effect, Operation, SCOPED_TOKENS_LEVEL};
+use crate::operation::{Effect, Operation};
 use crate::policy::TokenScope;
 use crate::rejection::{Access, Rejection, SYSTEM};
 
 impl RequestContext<'_> {
     /// Checks a request for a scoped token.
     pub(super) fn check_scoped_token(&self, spec: &TokenSpec) -> Result<(), Rejection> {
-        self.state.check_feature(SCOPED_TOKENS_LEVEL, "a read-only, names-only or use-only token")?;
         let own = &self.token.principal;
         let why = if spec.principal != *own {
             format!("has your own name, {own}")

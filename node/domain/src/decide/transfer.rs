@@ -6,7 +6,6 @@ use super::{CommandReply, Context, DecideResult, RequestContext, authenticate, c
 use crate::command::Command;
 use crate::ids::Stamp;
 use crate::limits;
-use crate::operation::FOLDERS_LEVEL;
 use crate::record::Digest;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -15,7 +14,6 @@ impl RequestContext<'_> {
     /// Decides a batch of moves and copies. Each command sees the result of the previous ones, and produces the same records as
     /// it would alone.
     pub(super) fn transfer(&self, commands: Vec<Command>) -> DecideResult {
-        self.state.check_feature(FOLDERS_LEVEL, "moving or copying a folder")?;
         if commands.is_empty() || commands.len() > limits::TRANSFER_BATCH_MAX {
             return Err(Rejection::invalid(format!("a batch must move or copy 1 to {} secrets", limits::TRANSFER_BATCH_MAX)));
         }

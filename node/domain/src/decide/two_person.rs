@@ -19,14 +19,13 @@ pub(crate) use person::Person;
 pub(crate) use splits::confirm_split;
 pub(crate) use verdict::{ApprovalKind, ApprovalRequest, Assurance};
 
-use crate::areas::administration::{ADMISSIONS_LEVEL, Grantee};
+use crate::areas::administration::Grantee;
 use crate::areas::pipelines::PRINCIPAL_PREFIX;
 use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
 use crate::identity::{Grants, IdentityState, Issuer, LoginSource, PERSON, jwt_principal, machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -35,9 +34,6 @@ use std::collections::BTreeSet;
 
 /// Adds the records of how a decision changes admissions, and of the logins that it unlinks.
 pub(super) fn record_effects(ctx: &RequestContext<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
-    if ctx.state.members().level() < ADMISSIONS_LEVEL {
-        return Ok(());
-    }
     let logins = splits::edited_logins(ctx.state, events);
     let workloads = admissions::affected(ctx, events, &logins);
     if logins.is_empty() && workloads.is_empty() {
@@ -165,10 +161,6 @@ impl State {
         let Some(role) = self.issuer_of(name).filter(|issuer| issuer.is_interactive()) else {
             return is_indirect_principal(name) && self.may_manage_logins(token);
         };
-        if self.members().level() < APPROVALS_LEVEL {
-            let authors = self.areas.people.role(&role.name).and_then(|role| role.authors.as_ref());
-            return self.may_manage_logins(token) && authors.is_none_or(is_author);
-        }
         self.unconfirmed_change(&Grantee::Issuer(role.name.clone())).is_some_and(|change| is_author(&change.authors))
     }
 

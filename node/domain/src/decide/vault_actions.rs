@@ -11,7 +11,6 @@ use crate::operation::Operation::{
     LoginSettingsDelete, LoginSettingsPut, MountDelete, MountPut, NamespaceDelete, NamespacePut, PasswordPolicyDelete,
     PasswordPolicyPut, QuotaDelete, QuotaPut, TokenRoleDelete, TokenRolePut,
 };
-use crate::operation::RECOVERY_LEVEL;
 use crate::policy::vault_settings::{
     AUTH_MOUNTS, BUILT_IN_MOUNTS, EXTERNAL_AUTH, MACHINES, MOUNTS, SECRET_MOUNT, UNMOUNTED, USERS, VAULT_ENV,
 };
@@ -48,9 +47,6 @@ enum Change<'a> {
 /// The records that accompany these events. `state` is the state before them.
 pub(crate) fn records(state: &State, events: &[Event]) -> Vec<Event> {
     let mut records = Vec::new();
-    if state.members().level() < RECOVERY_LEVEL {
-        return records;
-    }
     for event in events.iter().filter(|event| event.audit_target().environment == VAULT_ENV) {
         let mut add = |path, change| records.extend(record(state, path, change));
         match event {

@@ -1,19 +1,10 @@
 //! The form in which a rejection is recorded and sent to other members, which depends on the cluster's feature level.
 
 use super::Rejection;
-use crate::stored::rejections::to_released;
-use proto_reason::Reason;
+use proto_reason::Kind;
 use serde::{Deserialize, Serialize};
 
-/// From this feature level on, rejections have typed reasons, and their records have a code and the caller's message.
-pub const REASONS_LEVEL: u32 = 19;
-
-/// The number of entries that the table of reasons has at [`REASONS_LEVEL`].
-const FIRST_REASONS: usize = 39;
-/// The feature level of the entries after those.
-const LATER_REASONS_LEVEL: u32 = 20;
-
-/// A rejection in an event, from [`REASONS_LEVEL`] on.
+/// A rejection in an event. Old events have the bare rejection instead.
 ///
 /// Every node computes the audit record from the event. The leader's message is stored with it, so that nodes whose releases word it
 /// differently still get the same bytes.
@@ -28,12 +19,19 @@ pub struct RecordedRejection {
 }
 
 impl Rejection {
-    /// Converts it to a form that every member of a cluster at this feature level can decode.
+    /// Replaces a reason that some member of a cluster at this feature level cannot decode with a general variant that has its message.
     pub fn adapt_to_level(&mut self, level: u32) {
         if let Rejection::Reason(reason) = &*self
-            && level < reason_level(reason)
+            && level < reason.level()
         {
-            *self = to_released(reason);
+            let message = reason.to_string();
+            *self = match (reason.kind(), reason.access()) {
+                (_, Some(access)) => Rejection::denied(access.clone(), self.explanation()),
+                (Kind::Throttled | Kind::Limit, _) => Rejection::Limit(message),
+                (Kind::Unavailable | Kind::Fault, _) => Rejection::NodeFault(message),
+                (Kind::Unauthenticated | Kind::NotLoggedIn, _) => Rejection::NotLoggedIn(message),
+                _ => Rejection::Invalid(message),
+            };
         }
     }
 
@@ -50,9 +48,4 @@ impl Rejection {
     pub(crate) fn into_recorded(self, message: String) -> Rejection {
         Rejection::Recorded(Box::new(RecordedRejection { code: self.code().to_owned(), message, rejection: self }))
     }
-}
-
-/// The feature level from which every member can decode the reason.
-fn reason_level(reason: &Reason) -> u32 {
-    if Reason::CODES[..FIRST_REASONS].contains(&reason.code()) { REASONS_LEVEL } else { LATER_REASONS_LEVEL }
 }

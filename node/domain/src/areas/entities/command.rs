@@ -3,7 +3,7 @@
 use super::entry::{EntityId, Entry, EntryBody};
 use super::native_command::NamedCommand;
 use crate::areas::{Described, Recorded};
-use crate::ids::{Accessor, PrincipalName};
+use crate::ids::PrincipalName;
 use crate::operation::Operation;
 use crate::record::AuditTarget;
 use serde::{Deserialize, Serialize};
@@ -34,7 +34,8 @@ pub enum Change {
 #[allow(missing_docs)]
 pub enum EntitiesSystemCommand {
     Meet(AliasLogin),
-    SyncGroups(GroupSync),
+    /// Never sent. It keeps the positions of the later variants, by which members encode them.
+    Reserved,
     /// Removes those of these CI identities from an external group that are still idle.
     RemoveIdleMembers {
         group: EntityId,
@@ -42,21 +43,6 @@ pub enum EntitiesSystemCommand {
     },
     /// Deletes those of these CI identities that are still idle.
     DeleteIdle(Vec<EntityId>),
-}
-
-/// What an identity provider reported at a login.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct GroupSync {
-    /// Who has logged in.
-    pub principal: PrincipalName,
-    /// The token of that login.
-    pub token: Accessor,
-    /// The user's name at the mount of the role, if it has one.
-    pub alias_name: Option<String>,
-    /// The names of the user's groups. `None` if the issuer has no groups claim.
-    pub groups: Option<Vec<String>>,
-    /// Ids for a new entity and its alias.
-    pub ids: [EntityId; 2],
 }
 
 /// A login whose principal is not yet linked to the matching entity alias.
@@ -94,8 +80,9 @@ impl Described for EntitiesSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
         match self {
             EntitiesSystemCommand::Meet(login) => (Operation::EntityMet, String::new(), login.principal.to_string()),
-            EntitiesSystemCommand::SyncGroups(sync) => (Operation::GroupSync, String::new(), sync.principal.to_string()),
-            EntitiesSystemCommand::RemoveIdleMembers { .. } => (Operation::GroupSync, String::new(), String::new()),
+            EntitiesSystemCommand::Reserved | EntitiesSystemCommand::RemoveIdleMembers { .. } => {
+                (Operation::GroupSync, String::new(), String::new())
+            }
             EntitiesSystemCommand::DeleteIdle(_) => (Operation::EntityDelete, String::new(), String::new()),
         }
     }

@@ -10,7 +10,7 @@ mod native_command;
 mod plans;
 mod state;
 
-pub use command::{AliasLogin, Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, GroupSync};
+pub use command::{AliasLogin, Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand};
 pub(crate) use entry::GENERATED_NAME_PREFIX;
 pub use entry::{Alias, Entity, EntityId, Entry, EntryBody, Group};
 pub use group_reference::group_name;

@@ -26,7 +26,7 @@ use crate::areas::scan::ScanEvent;
 use crate::areas::scim::ScimEvent;
 use crate::areas::ssh::SshEvent;
 use crate::areas::transit::TransitEvent;
-use crate::operation::{Effect, MAINTENANCE_LEVEL, Operation};
+use crate::operation::{Effect, Operation};
 
 impl Restore<'_> {
     pub(super) fn assess_area(&self, event: &AreaEvent) -> AfterRestore<AreaEvent> {
@@ -43,11 +43,11 @@ impl Restore<'_> {
             A::Proxies(event) => self.assess_proxies(event).map(A::Proxies),
             A::Changes(event) => assess_changes(event).map(A::Changes),
             A::Scan(event) => assess_scan(event).map(A::Scan),
-            A::Scim(event) => self.assess_scim(event).map(A::Scim),
+            A::Scim(event) => assess_scim(event).map(A::Scim),
             A::BreakGlass(event) => {
                 self.exposed_by_grant(event).map_or_else(|| assess_break_glass(event).map(A::BreakGlass), Reapply)
             }
-            A::Exposures(event) => self.assess_exposures(event).map(A::Exposures),
+            A::Exposures(event) => assess_exposures(event).map(A::Exposures),
             A::Pipelines(event) => assess_pipelines(event).map(A::Pipelines),
             A::AuditStreams(event) => assess_audit_streams(event).map(A::AuditStreams),
             A::Posture(event) => assess_posture(event).map(A::Posture),
@@ -138,21 +138,6 @@ impl Restore<'_> {
         self.entity_revocation(event).map_or(otherwise, Reapply)
     }
 
-    /// Exposures are reapplied, because a restore can bring back an exposed value that had since been replaced.
-    fn assess_exposures(&self, event: &ExposuresEvent) -> AfterRestore<ExposuresEvent> {
-        use ExposuresEvent as E;
-        match event {
-            E::Opened { cause, .. } => reapply_if(self.current.members().level() >= cause.level(), event, Review),
-            E::SignedOff { .. } | E::AccountSignedOff { .. } => Lost,
-            E::Searched { .. }
-            | E::Noted { .. }
-            | E::Advanced { .. }
-            | E::Pruned { .. }
-            | E::Parsed { .. }
-            | E::Withdrawn { .. } => Ignore,
-        }
-    }
-
     /// Recovers the exposures of a break-glass request from its clean-up record, because the request itself is lost in the
     /// restore.
     fn exposed_by_grant(&self, event: &BreakGlassEvent) -> Option<Revocation<AreaEvent>> {
@@ -163,7 +148,7 @@ impl Restore<'_> {
         let read = exposures.iter().map(|(key, _)| VersionId { secret: key.secret, number: key.version });
         let new = read.filter(|version| state.values_of(*version).iter().any(|value| !state.is_exposed_by(*value, &cause)));
         let versions: Vec<_> = new.map(|version| (version, Access::Read)).collect();
-        (!versions.is_empty() && state.members().level() >= MAINTENANCE_LEVEL)
+        (!versions.is_empty())
             .then_some(Revocation { event: AreaEvent::Exposures(ExposuresEvent::Opened { cause, versions }), is_complete: false })
     }
 
@@ -171,34 +156,18 @@ impl Restore<'_> {
     fn assess_lifecycle(&self, event: &LifecycleEvent) -> AfterRestore<LifecycleEvent> {
         use LifecycleEvent as E;
         let state = self.current;
-        let is_supported = state.check_level(Operation::PersonEndDate).is_ok();
         let exists = |key: &&PersonKey| match key {
             PersonKey::Login(login) => state.identity().login_source(login).is_some(),
             PersonKey::Entity(id) => state.areas().entities.entity(*id).is_some(),
         };
         match event {
-            E::EndDateSet { name, keys, ends: Some(ends) }
-                if is_supported && state.pending_end(keys).is_none_or(|old| *ends <= old) =>
-            {
+            E::EndDateSet { name, keys, ends: Some(ends) } if state.pending_end(keys).is_none_or(|old| *ends <= old) => {
                 let keys: Vec<PersonKey> = keys.iter().filter(exists).cloned().collect();
                 reapply_if(!keys.is_empty(), &E::EndDateSet { name: name.clone(), keys, ends: Some(*ends) }, Lost)
             }
             E::EndDateSet { .. } => Review,
             E::EndDateReached { .. } => Ignore,
-            E::SignedOut { .. } => reapply_if(self.is_promotion && is_supported, event, self.review_after_promotion(Ignore)),
-        }
-    }
-
-    /// A deactivated user is reapplied, so that their first login is still refused. Their entity has a record of its own.
-    fn assess_scim(&self, event: &ScimEvent) -> AfterRestore<ScimEvent> {
-        use ScimEvent as E;
-        let is_supported = self.current.members().level() >= Operation::ScimWrite.level();
-        match event {
-            E::Disabled { .. } => reapply_if(is_supported, event, Ignore),
-            E::UserPut { user, .. } if user.deactivation.is_some() => reapply_if(is_supported, event, Review),
-            E::Enabled { .. } => Review,
-            E::UserPut { .. } => Lost,
-            E::UserForgotten { .. } | E::Noticed { .. } | E::Ambiguous { .. } => Ignore,
+            E::SignedOut { .. } => reapply_if(self.is_promotion, event, self.review_after_promotion(Ignore)),
         }
     }
 
@@ -308,5 +277,29 @@ fn assess_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
         | E::FormerLoginsSet { .. }
         | E::ProviderChanged(_)
         | E::ProviderChangeCleared(_) => Ignore,
+    }
+}
+
+/// Exposures are reapplied, because a restore can bring back an exposed value that had since been replaced.
+fn assess_exposures(event: &ExposuresEvent) -> AfterRestore<ExposuresEvent> {
+    use ExposuresEvent as E;
+    match event {
+        E::Opened { .. } => reapply(event),
+        E::SignedOff { .. } | E::AccountSignedOff { .. } => Lost,
+        E::Searched { .. } | E::Noted { .. } | E::Advanced { .. } | E::Pruned { .. } | E::Parsed { .. } | E::Withdrawn { .. } => {
+            Ignore
+        }
+    }
+}
+
+/// A deactivated user is reapplied, so that their first login is still refused. Their entity has a record of its own.
+fn assess_scim(event: &ScimEvent) -> AfterRestore<ScimEvent> {
+    use ScimEvent as E;
+    match event {
+        E::Disabled { .. } => reapply(event),
+        E::UserPut { user, .. } if user.deactivation.is_some() => reapply(event),
+        E::Enabled { .. } => Review,
+        E::UserPut { .. } => Lost,
+        E::UserForgotten { .. } | E::Noticed { .. } | E::Ambiguous { .. } => Ignore,
     }
 }

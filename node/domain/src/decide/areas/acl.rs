@@ -42,7 +42,6 @@ pub(super) fn system_command(_state: &State, _context: &Context, system_command:
 
 fn put(ctx: &RequestContext<'_>, policy: &Arc<AclPolicy>, summary: Vec<Rule>) -> DecideResult {
     let (mut events, reply) = ctx.put_policy(policy.name.clone(), summary)?;
-    ctx.state.check_level(Operation::PolicyEnforce)?;
     policy.check()?;
     let stored = &ctx.state.areas.acl;
     if stored.bytes() + policy.bytes() - stored.get(policy.name.as_str()).map_or(0, AclPolicy::bytes) > limits::ACL_BYTES_MAX {

@@ -5,7 +5,6 @@ use crate::areas::AreaEvent;
 use crate::areas::archive::{ArchiveCommand, ArchiveEvent, ArchiveSystemCommand, ArchivedSegment};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
-use crate::operation::ARCHIVE_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::State;
 
@@ -24,9 +23,8 @@ impl State {
     /// Checks that this segment is the next one in the archive.
     ///
     /// # Errors
-    /// If it is not, or if the cluster's feature level does not support archiving.
+    /// If it is not.
     pub fn check_archivable(&self, segment: &ArchivedSegment) -> Result<(), Rejection> {
-        self.check_feature(ARCHIVE_LEVEL, "an archive of the journal")?;
         let archive = &self.areas().archive;
         let ArchivedSegment { first, last, .. } = *segment;
         let newest = archive.newest();

@@ -18,7 +18,6 @@ use crate::state::State;
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &AuditStreamsCommand) -> DecideResult {
     use AuditStreamsCommand as C;
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     if !matches!(command, C::RecordEvent(_)) {
         ctx.permit_system(super::required_capability(operation)?, &subject)?;
     }
@@ -53,7 +52,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &AuditStreamsCommand) ->
 
 pub(super) fn system_command(state: &State, _context: &Context, system_command: &AuditStreamsSystemCommand) -> DecideResult {
     let (operation, _, subject) = system_command.describe();
-    state.check_level(operation)?;
     let (AuditStreamsSystemCommand::Delivered { name, version, .. } | AuditStreamsSystemCommand::Failed { name, version, .. }) =
         system_command;
     let stream = find_stream(state, name)?;

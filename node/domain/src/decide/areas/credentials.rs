@@ -4,7 +4,6 @@
 //! who reset the password can make that change too.
 
 use crate::areas::AreaEvent;
-use crate::areas::break_glass::{BreakGlassEvent, profile_path};
 use crate::areas::credentials::{CredentialsEvent, NoRequest, ResetHistory};
 use crate::decide::{Context, DecideResult, RequestContext, SYSTEM_PRINCIPAL, alert};
 use crate::event::Event;
@@ -12,7 +11,6 @@ use crate::guard::{AlertKind, Severity};
 use crate::identity::{IdentityEvent, User, user_principal};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::{CONTROLS_LEVEL, MAINTENANCE_LEVEL};
 use crate::policy::{Capability, PolicyView, ROOT};
 use crate::state::State;
 use crate::token::{Login, Token};
@@ -42,20 +40,8 @@ pub(super) fn system_command(_state: &State, _context: &Context, system_command:
 pub(in crate::decide) fn accompanying_records(state: &State, token: &Token, event: &IdentityEvent, now: Stamp) -> Vec<Event> {
     let Some((user, change)) = change_of(state, token, event) else { return Vec::new() };
     let name = user_principal(&user.name);
-    let mut records = Vec::new();
-    if state.members().level() >= CONTROLS_LEVEL {
-        records.push(Event::Area(AreaEvent::Credentials(history_after(state, token, &name, change, now))));
-    } else if change == Change::Password {
-        // Until all members support this area, a reset can be recorded only as a break-glass event.
-        for profile in state.areas.break_glass.profiles().filter(|profile| profile.is_approver_or_reviewer(&name)) {
-            let subject = profile_path(profile.name.as_str());
-            let by = callers(state, token);
-            let reset = BreakGlassEvent::PasswordReset { subject, profile: profile.name.clone(), approver: name.clone(), by };
-            records.push(Event::Area(AreaEvent::BreakGlass(reset)));
-        }
-    }
-    records.extend(approver_alert(state, &token.principal, user, change));
-    records
+    let history = Event::Area(AreaEvent::Credentials(history_after(state, token, &name, change, now)));
+    std::iter::once(history).chain(approver_alert(state, &token.principal, user, change)).collect()
 }
 
 impl State {
@@ -172,10 +158,8 @@ fn callers(state: &State, token: &Token) -> Vec<PrincipalName> {
 /// a token can have any name and users can be deleted.
 fn indirect_creators(state: &State, token: &Token) -> Vec<PrincipalName> {
     let mut names = resetters(state, token);
-    if state.members().level() >= MAINTENANCE_LEVEL {
-        let is_other = |name: &PrincipalName| *name != token.principal && ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str());
-        names.extend(state.creator_chain(token).into_iter().filter(is_other));
-    }
+    let is_other = |name: &PrincipalName| *name != token.principal && ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str());
+    names.extend(state.creator_chain(token).into_iter().filter(is_other));
     distinct(&names)
 }
 

@@ -26,7 +26,7 @@ use crate::event::Event;
 use crate::identity::IdentityState;
 use crate::ids::{PolicyName, PrincipalName};
 use crate::limits;
-use crate::operation::{ENTITIES_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::policy::{Capability, ROOT};
 use crate::record::Digest;
 use crate::redaction::contains_token;
@@ -35,14 +35,17 @@ use crate::state::State;
 use std::collections::BTreeSet;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &EntitiesCommand) -> DecideResult {
+    use Operation as O;
     let (operation, _, subject) = command.describe();
-    if operation.level() != ENTITIES_LEVEL || operation.capability() != Some(Capability::Identities) {
+    if !matches!(
+        operation,
+        O::EntityPut | O::EntityDelete | O::EntityMerge | O::EntityRead | O::GroupPut | O::GroupDelete | O::GroupRead
+    ) {
         return Err(Rejection::invalid("this operation does not apply to entities"));
     }
     if subject.len() > limits::ENTITY_NAME_BYTES_MAX + "entity/".len() {
         return Err(invalid_name());
     }
-    ctx.state.check_level(operation)?;
     match command {
         EntitiesCommand::Change { changes, .. } => decide_changes(ctx, operation, &subject, changes),
         EntitiesCommand::Look { entry, .. } => read(ctx, operation, &subject, *entry),
@@ -53,7 +56,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &EntitiesCommand) -> Dec
 pub(super) fn system_command(state: &State, context: &Context, system_command: &EntitiesSystemCommand) -> DecideResult {
     match system_command {
         EntitiesSystemCommand::Meet(login) => logins::system_command(state, context, login),
-        EntitiesSystemCommand::SyncGroups(sync) => external_groups::system_command(state, context, sync),
+        EntitiesSystemCommand::Reserved => Err(Rejection::invalid("this command does not exist")),
         EntitiesSystemCommand::RemoveIdleMembers { group, members } => idle::remove_members(state, context, *group, members),
         EntitiesSystemCommand::DeleteIdle(entities) => idle::delete(state, context, entities),
     }
@@ -109,7 +112,7 @@ fn decide_changes(ctx: &RequestContext<'_>, operation: Operation, subject: &str,
     for change in changes {
         match change {
             Change::Put(entry) if after.entry(entry.id).is_some() => {
-                check_references(ctx.state, &after, entry)?;
+                check_references(&after, entry)?;
                 let added = gained_policies(before, &after, entry);
                 let owner = after.entry(entry.alias().map_or(entry.id, |alias| alias.of)).filter(|_| !added.is_empty());
                 // Use the owner's name from before the change, so that renaming a group does not give it another group's
@@ -272,15 +275,12 @@ fn check_entry(stored: &Entities, entry: &Entry) -> Result<(), Rejection> {
 }
 
 /// Checks that the entries which `entry` refers to exist, and that the references are allowed.
-fn check_references(state: &State, after: &Entities, entry: &Entry) -> Result<(), Rejection> {
+fn check_references(after: &Entities, entry: &Entry) -> Result<(), Rejection> {
     match &entry.about {
         EntryBody::Entity(_) => Ok(()),
         EntryBody::Group(group) => {
             if group.is_external && !group.groups.is_empty() {
                 return Err(Rejection::invalid("an external group cannot have subgroups"));
-            }
-            if group.is_external && !(group.policies.is_empty() && group.entities.is_empty()) {
-                state.check_groups_level("an external group with policies")?;
             }
             if group.entities.iter().any(|id| after.entity(*id).is_none())
                 || group.groups.iter().any(|id| after.group(*id).is_none())

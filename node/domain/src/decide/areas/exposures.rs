@@ -10,7 +10,7 @@ use crate::areas::offboarding::{ItemKind, Leaver};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
-use crate::operation::{COMPARISONS_LEVEL, CREDENTIALS_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::policy::{Capability, ROOT};
 use crate::rejection::{ObjectKind, Rejection};
 use crate::secret::Secret;
@@ -21,7 +21,6 @@ use std::collections::BTreeSet;
 type Events = Result<Vec<Event>, Rejection>;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ExposuresCommand) -> DecideResult {
-    ctx.state.check_level(Operation::ExposureOpen)?;
     let events = match command {
         ExposuresCommand::Report { cause, versions } => report(ctx, cause, versions)?,
         ExposuresCommand::SignOff { environment, path, version, causes, reason } => {
@@ -33,7 +32,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &ExposuresCommand) -> De
 }
 
 pub(super) fn system_command(state: &State, _context: &Context, system_command: &ExposuresSystemCommand) -> DecideResult {
-    state.check_level(Operation::ExposureIndex)?;
     let events = match system_command.clone() {
         ExposuresSystemCommand::Found { leaver, left, versions, is_last } => {
             // Reject a stale result: the leaver may have been enabled again during the search, and have read more.
@@ -41,28 +39,25 @@ pub(super) fn system_command(state: &State, _context: &Context, system_command: 
                 return Err(Rejection::not_found("departure of", &leaver));
             }
             check_capacity(state, versions.len())?;
-            let found = opened_event(state, ExposureCause::Leaver(leaver.clone()), versions);
+            let found = opened_event(ExposureCause::Leaver(leaver.clone()), versions);
             found.into_iter().chain(is_last.then(|| to_event(ExposuresEvent::Searched { leaver }))).collect()
         }
         ExposuresSystemCommand::Note { facts, archived } => vec![to_event(ExposuresEvent::Noted { facts, archived })],
         ExposuresSystemCommand::Advance { through, is_unread } => vec![to_event(ExposuresEvent::Advanced { through, is_unread })],
         ExposuresSystemCommand::Prune { secrets } => vec![to_event(ExposuresEvent::Pruned { secrets })],
         ExposuresSystemCommand::Parse { secrets } => {
-            state.check_feature(CREDENTIALS_LEVEL, "comparing credentials")?;
             vec![to_event(ExposuresEvent::Parsed { secrets })]
         }
         ExposuresSystemCommand::Withdraw { leaver, versions } => {
-            state.check_feature(COMPARISONS_LEVEL, "withdrawing the exposures of comparisons")?;
             vec![to_event(ExposuresEvent::Withdrawn { leaver, versions })]
         }
     };
     Ok((events, CommandReply::Done))
 }
 
-/// The record that these versions are exposed, if there are any and all members can read it.
-pub(super) fn opened_event(state: &State, cause: ExposureCause, versions: Vec<(VersionId, Access)>) -> Option<Event> {
-    let is_recorded = !versions.is_empty() && state.members().level() >= cause.level();
-    is_recorded.then(|| to_event(ExposuresEvent::Opened { cause, versions }))
+/// The record that these versions are exposed, if there are any.
+pub(super) fn opened_event(cause: ExposureCause, versions: Vec<(VersionId, Access)>) -> Option<Event> {
+    (!versions.is_empty()).then(|| to_event(ExposuresEvent::Opened { cause, versions }))
 }
 
 /// The exposure that an emergency rotation opens, unless a scan or a compromised principal already accounts for it.
@@ -86,7 +81,7 @@ pub(in crate::decide) fn emergency_exposure(state: &State, environment: &Environ
         let numbers = current.into_iter().chain(earlier.map(|old| old.number));
         versions.extend(numbers.map(|number| (VersionId { secret: secret.id, number }, Access::Read)));
     }
-    opened_event(state, ExposureCause::Emergency, versions)
+    opened_event(ExposureCause::Emergency, versions)
 }
 
 /// Only a caller who could replace a value may declare it exposed.
@@ -104,7 +99,7 @@ fn report(ctx: &RequestContext<'_>, cause: &ExposureCause, versions: &[(VersionI
     let versions: Vec<_> = versions.iter().copied().filter(|(version, _)| may_replace(*version)).collect();
     check_capacity(state, versions.len())?;
     let observed = Event::Observed { operation: Operation::ExposureReport, environment: None, subject: String::new() };
-    Ok(std::iter::once(observed).chain(opened_event(state, cause.clone(), versions)).collect())
+    Ok(std::iter::once(observed).chain(opened_event(cause.clone(), versions)).collect())
 }
 
 fn sign_off(

@@ -10,7 +10,7 @@ use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{ConnectionName, CredsRoleName, EnvironmentName, LeaseName, Stamp};
 use crate::limits;
-use crate::operation::{ACL_LEVEL, ENTITIES_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::Connection;
@@ -18,7 +18,6 @@ use crate::state::State;
 use std::sync::Arc;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &LeasesCommand) -> DecideResult {
-    ctx.state.check_level(Operation::CredsCreate)?;
     match command.clone() {
         LeasesCommand::PutRole { environment, role } => ctx.put_creds_role(environment, *role),
         LeasesCommand::DeleteRole { environment, name } => {
@@ -67,12 +66,6 @@ impl RequestContext<'_> {
     fn put_creds_role(&self, environment: EnvironmentName, role: CredsRole) -> DecideResult {
         self.permit_governance(&environment, &creds_prefix(role.name.as_str()))?;
         role.check()?;
-        if role.uses_statements() {
-            self.state.check_feature(ENTITIES_LEVEL, "a role with SQL statements")?;
-        }
-        if role.needs_acl_level() {
-            self.state.check_feature(ACL_LEVEL, "a role with ALTER statements, or with a name of more than 40 characters")?;
-        }
         if self.state.rotation.environment(&environment).connections.contains_key(&role.connection) {
             if self.permit_connection_admin(&environment, &role.connection)?.kind.issues_keys() {
                 let name = &role.connection;
@@ -256,7 +249,6 @@ fn close_leases(
 
 /// Decides the cluster's own lease commands, rechecking their preconditions against the current state.
 pub(super) fn system_command(state: &State, context: &Context, command: &LeasesSystemCommand) -> DecideResult {
-    state.check_level(Operation::CredsCreate)?;
     let now = context.stamp;
     let find = |environment, name: &LeaseName| {
         state.areas.leases.lease(environment, name).ok_or_else(|| Rejection::missing(ObjectKind::Lease, name))

@@ -9,7 +9,6 @@ use crate::event::Event;
 use crate::identity::{Invite, Invitee, LoginSource, user_principal};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection, SYSTEM};
 use crate::state::{State, person_keys};
@@ -18,7 +17,6 @@ type Events = Result<Vec<Event>, Rejection>;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &LifecycleCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(Operation::PersonList)?;
     let events = match command {
         LifecycleCommand::List => {
             ctx.permit_system(Capability::Audit, "").or_else(|_| ctx.permit_system(Capability::Identities, ""))?;
@@ -33,7 +31,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &LifecycleCommand) -> De
 
 pub(super) fn system_command(state: &State, context: &Context, command: &LifecycleSystemCommand) -> DecideResult {
     let LifecycleSystemCommand::End(key) = command;
-    state.check_level(Operation::PersonEnd)?;
     if state.areas.lifecycle.pending(key).is_none_or(|ends| context.stamp < ends) {
         return Err(Rejection::invalid("this end date has not passed, or was changed meanwhile"));
     }

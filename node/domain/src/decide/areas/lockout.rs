@@ -11,7 +11,6 @@ use crate::state::State;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &LockoutCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     ctx.permit_system(super::required_capability(operation)?, &subject)?;
     let event = match *command {
         LockoutCommand::Read => Event::Observed { operation, environment: None, subject },

@@ -98,7 +98,6 @@ impl RequestContext<'_> {
         subject: SecretPath,
     ) -> Result<(), Rejection> {
         let capability = required_capability(operation)?;
-        self.state.check_level(operation)?;
         self.permit(capability, environment, subject)?;
         self.state.environment(environment)?;
         Ok(())

@@ -13,17 +13,14 @@ use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{ClockTime, EnvironmentName, PkiName, SerialNumber, Stamp};
 use crate::limits;
-use crate::operation::{ACL_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &PkiCommand) -> DecideResult {
     match command {
-        PkiCommand::List { environment } => {
-            ctx.state.check_level(Operation::PkiList)?;
-            ctx.list(environment.clone(), FOLDER.to_owned(), Operation::PkiList)
-        }
+        PkiCommand::List { environment } => ctx.list(environment.clone(), FOLDER.to_owned(), Operation::PkiList),
         PkiCommand::Of { environment, authority, ask: request } => {
             let (target, ca) = authorize(ctx, environment, authority, request)?;
             decide_request(ctx, target, &ca, request)
@@ -315,7 +312,6 @@ fn change_issuer(
 }
 
 fn rename_key(ctx: &RequestContext<'_>, target: PkiTarget, ca: &Authority, reference: &str, name: &str) -> DecideResult {
-    ctx.state.check_feature(ACL_LEVEL, "renaming a key")?;
     let key = ca.key(reference).ok_or_else(|| Rejection::missing(ObjectKind::Key, reference))?;
     if key.name == name {
         return done(PkiEvent::Looked { on: target });

@@ -9,7 +9,6 @@ use crate::decide::{CommandReply, Context, DecideResult, RequestContext, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::Stamp;
-use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
@@ -23,12 +22,10 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &ProofsCommand) -> Decid
 
 /// A proof contains a whole record, so it takes the same permission as an export.
 pub(super) fn permit(ctx: &RequestContext<'_>) -> Result<(), Rejection> {
-    ctx.state.check_level(Operation::AuditProve)?;
     ctx.permit_system(Capability::Audit, "").map(drop)
 }
 
 pub(super) fn system_command(state: &State, context: &Context, system_command: &ProofsSystemCommand) -> DecideResult {
-    state.check_level(system_command.describe().0)?;
     let events = match system_command {
         ProofsSystemCommand::Request { first } => vec![request(state, *first, context.stamp)?],
         ProofsSystemCommand::Sign { round, signature, tiles, tail } => {

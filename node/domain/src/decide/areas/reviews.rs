@@ -21,7 +21,6 @@ type Events = Result<Vec<Event>, Rejection>;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ReviewsCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     ctx.permit_system(super::required_capability(operation)?, PATH)?;
     let events = match command {
         ReviewsCommand::Read => vec![Event::Observed { operation, environment: None, subject }],

@@ -48,7 +48,6 @@ pub(super) fn system_command(_state: &State, _context: &Context, system_command:
 
 /// Checks the permissions of a command, also when it is repeated.
 pub(super) fn permit(ctx: &RequestContext<'_>, command: &ScanCommand) -> Result<(), Rejection> {
-    ctx.state.check_level(Operation::ScanExport)?;
     let (capability, environment, prefix) = match command {
         ScanCommand::Export { environment, prefix } | ScanCommand::Report { environment, prefix } => {
             (Capability::Scan, environment, prefix)
@@ -103,7 +102,7 @@ fn record_leak(
     let raised = alert(ctx.state, AlertKind::Leak, severity, &format!("{environment}:{path} v{version}"), text);
     let found = ScanEvent::LeakFound { environment: environment.clone(), path: path.clone(), secret: secret.id, version };
     let versions = vec![(VersionId { secret: secret.id, number: version }, Access::Read)];
-    let opened = super::exposures::opened_event(ctx.state, ExposureCause::Leak, versions);
+    let opened = super::exposures::opened_event(ExposureCause::Leak, versions);
     Ok((std::iter::once(event(found)).chain(raised).chain(opened).collect(), CommandReply::Done))
 }
 

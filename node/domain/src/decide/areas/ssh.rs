@@ -90,7 +90,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &SshCommand) -> DecideRe
 
 impl RequestContext<'_> {
     fn list_for_ssh(&self, environment: &EnvironmentName, kind: PathKind, prefix: &str, operation: Operation) -> DecideResult {
-        self.state.check_level(operation)?;
         self.list(environment.clone(), format!("{}{prefix}", kind.folder()), operation)
     }
 
@@ -144,7 +143,6 @@ impl RequestContext<'_> {
     /// Callers need no permission to revoke their own passwords.
     fn revoke_ssh_passwords(&self, environment: &EnvironmentName, roles: &str, accessor: Option<Accessor>) -> DecideResult {
         let operation = Operation::SshPasswordRevoke;
-        self.state.check_level(operation)?;
         if roles.len() > limits::SSH_NAME_BYTES_MAX {
             return Err(Rejection::invalid(format!("the name of a role is at most {} bytes", limits::SSH_NAME_BYTES_MAX)));
         }
@@ -179,7 +177,6 @@ pub(in crate::decide) fn redeem_otp(
     folder: &str,
     hash: &TokenHash,
 ) -> DecideResult {
-    state.check_level(Operation::SshPasswordUse)?;
     let accessor = Accessor::from_hash(hash);
     let now = context.stamp;
     let found = state.areas.ssh.password(&accessor).filter(|password| {

@@ -323,6 +323,5 @@ fn list(ctx: &RequestContext<'_>, environment: &EnvironmentName, prefix: &str) -
     if prefix.len() > limits::TRANSIT_NAME_BYTES_MAX {
         return Err(Rejection::invalid(format!("the name of a key is at most {} bytes", limits::TRANSIT_NAME_BYTES_MAX)));
     }
-    ctx.state.check_level(Operation::TransitList)?;
     ctx.list(environment.clone(), format!("{KEYS}{prefix}"), Operation::TransitList)
 }

@@ -14,7 +14,7 @@ use crate::decide::areas::break_glass;
 use crate::event::Event;
 use crate::ids::{ConnectionName, EnvironmentName, IdentityName, SecretPath};
 use crate::limits;
-use crate::operation::{CONTROLS_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::rotation::{CONNECTION_PRINCIPALS, Connection, RotationEvent, Schedule, SystemKind, Target};
@@ -107,8 +107,7 @@ fn finish(ctx: &RequestContext<'_>, mut records: Vec<Event>, count: u64) -> Resu
     if let Some(Event::SecretForwarded { unlisted, .. }) = records.last_mut() {
         *unlisted = count;
     }
-    // Members of an older release cannot read these records.
-    Ok(if ctx.state.members.level() >= CONTROLS_LEVEL { records } else { Vec::new() })
+    Ok(records)
 }
 
 fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {

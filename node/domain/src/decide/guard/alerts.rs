@@ -8,7 +8,7 @@ use crate::guard::{AlertFacts, AlertKind, AlertMessage, GuardEvent, Severity};
 use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::rejection::{Access, Reason, Rejection};
 use crate::state::State;
 use crate::token::Token;
@@ -48,9 +48,6 @@ pub(crate) fn approval_request(
     summary: &str,
     reason: &str,
 ) -> Option<Event> {
-    if state.members().level() < MAINTENANCE_LEVEL {
-        return None;
-    }
     let requester = state.label(requester);
     let reason = if reason.is_empty() { String::new() } else { format!(" Reason: {reason}") };
     let text = format!(
@@ -70,7 +67,7 @@ pub(crate) fn approval_outcome(
     by: Option<&PrincipalName>,
     reason: &str,
 ) -> Option<Event> {
-    if state.members().level() < APPROVALS_LEVEL || by == Some(requester) {
+    if by == Some(requester) {
         return None;
     }
     let what = by.map_or_else(|| format!("has {outcome}"), |by| format!("was {outcome} by {}", state.label(by)));
@@ -136,7 +133,7 @@ pub(crate) fn follow_up_events(
         added.extend(super::event_alerts::alert_for(state, context, token, event));
         if let (Event::Identity(event), Some(token)) = (event, token) {
             added.extend(credentials::accompanying_records(state, token, event, context.stamp));
-            added.extend(people::role_record(state, token, event, context.stamp));
+            added.extend(people::role_record(state, event, context.stamp));
         }
         if let Some(token) = token {
             added.extend(people::provider_records(state, token, event, context.stamp));
@@ -177,9 +174,7 @@ fn rejection_alert(
             let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
             let earlier = state.guard.outbox.find_duplicate(AlertKind::Violation, &topic, now);
             let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
-            // Downgrade to a warning only from this feature level on. Below it, a later critical alert would be merged into the
-            // warning and never reach the sinks that accept only critical ones.
-            let is_mistake = state.members().level() >= MAINTENANCE_LEVEL && is_likely_mistake(state, token, operation);
+            let is_mistake = is_likely_mistake(state, token, operation);
             let is_recent = earlier.is_some_and(|alert| now < alert.last.plus_ms(limits::BURST_WINDOW_MS / 2));
             if is_mistake && operation == Operation::SecretPut && is_recent {
                 // Count a quick series of writes, such as an import, as one attempt. Writes that continue for minutes are still

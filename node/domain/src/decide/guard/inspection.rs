@@ -10,7 +10,6 @@ use crate::decide::comparisons::ValueUse;
 use crate::event::Event;
 use crate::guard::{GuardCommand, Reuse, ValueRule};
 use crate::ids::{EnvironmentName, SecretPath};
-use crate::operation::COMPARISONS_LEVEL;
 use crate::rejection::Rejection;
 use crate::sealed::Sealed;
 use crate::secret::{Secret, SecretType};
@@ -74,8 +73,7 @@ fn confirmed_copies(
     sealed: &Sealed,
     rejection: &Rejection,
 ) -> Vec<Event> {
-    let is_confirmed = state.members.level() >= COMPARISONS_LEVEL
-        && matches!(rejection, Rejection::AgainstRule { path: refused, .. } if refused == path.as_str())
+    let is_confirmed = matches!(rejection, Rejection::AgainstRule { path: refused, .. } if refused == path.as_str())
         && refuses_reuse(state, rejection)
         && sealed.checked.as_ref().is_none_or(|checked| checked.broken.is_none());
     let Some(fingerprint) = sealed.reuse.whole().filter(|_| is_confirmed) else { return Vec::new() };

@@ -1,7 +1,6 @@
 //! Environment isolation: a denied request in an environment where the caller has no permissions is a violation.
 
 use crate::ids::{EnvironmentName, SecretPath};
-use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{AccessContext, Capability};
 use crate::rejection::{Access, Reason, Rejection, RejectionKind};
 use crate::state::State;
@@ -68,8 +67,7 @@ pub(super) fn is_stray_access(state: &State, token: &Token, rejection: &Rejectio
     let word = if capability == "write" { Capability::Update.word() } else { capability.as_str() };
     let Some(denied) = on_values.into_iter().find(|known| known.word() == word) else { return false };
     let has = |name: &EnvironmentName, wanted: Capability| state.grants_of(token).estimate_in(name).has(wanted);
-    state.members().level() >= APPROVALS_LEVEL
-        && state.environments.contains_key(&requested)
+    state.environments.contains_key(&requested)
         && !has(&requested, Capability::Read)
         && !has(&requested, denied)
         && !state.acl_reaches(token, &requested)

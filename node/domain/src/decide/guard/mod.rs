@@ -15,11 +15,11 @@ pub(super) use value_rules::Incoming;
 use super::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::guard::{
-    AlertKind, AlertMessage, EnvironmentChange, GuardCommand, GuardEvent, GuardSystemCommand, Severity, Sink, SinkKind, SinkSpec,
+    AlertKind, AlertMessage, EnvironmentChange, GuardCommand, GuardEvent, GuardSystemCommand, Severity, Sink, SinkSpec,
 };
 use crate::ids::{EnvironmentName, SinkName};
 use crate::limits;
-use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation, SINK_ROUTING_LEVEL};
+use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
@@ -73,7 +73,6 @@ impl RequestContext<'_> {
     fn put_sink(&self, spec: SinkSpec, mut kinds: Vec<AlertKind>) -> DecideResult {
         self.permit_system(Capability::Alerts, spec.name.as_str())?;
         spec.check()?;
-        self.state.check_sink_level(spec.kind, &kinds)?;
         let outbox = &self.state.guard.outbox;
         if outbox.sink(&spec.name).is_none() && outbox.sinks_count() >= limits::SINKS_MAX {
             return Err(Rejection::Limit(format!("the limit of {} alert sinks is reached: delete one", limits::SINKS_MAX)));
@@ -105,33 +104,6 @@ impl RequestContext<'_> {
         self.permit_system(Capability::Alerts, name.as_str())?;
         self.state.guard.outbox.sink(&name).ok_or_else(|| Rejection::missing(ObjectKind::Sink, &name))?;
         Ok((vec![Event::Guard(GuardEvent::SinkDeleted { name })], CommandReply::Done))
-    }
-}
-
-impl State {
-    /// Checks that every member can read a sink of this kind that is limited to `kinds`.
-    ///
-    /// # Errors
-    /// During a rolling upgrade, if the sink is newer than the cluster's feature level.
-    pub fn check_sink_level(&self, kind: SinkKind, kinds: &[AlertKind]) -> Result<(), Rejection> {
-        if kinds.contains(&AlertKind::ProxyEcho) {
-            self.check_feature(crate::operation::PROXIES_LEVEL, "the alert kind proxy-echo")?;
-        }
-        if kinds.contains(&AlertKind::Offboarding) {
-            self.check_feature(crate::operation::DEPARTURES_LEVEL, "the alert kind offboarding")?;
-        }
-        if kinds.contains(&AlertKind::ApprovalOutcome) {
-            self.check_feature(APPROVALS_LEVEL, "the alert kind approval-outcome")?;
-        }
-        if kinds.contains(&AlertKind::Approval) {
-            self.check_feature(MAINTENANCE_LEVEL, "the alert kind approval")?;
-        }
-        match kind {
-            SinkKind::Teams => self.check_feature(MAINTENANCE_LEVEL, "a teams sink"),
-            SinkKind::Slack | SinkKind::PagerDuty => self.check_feature(SINK_ROUTING_LEVEL, &format!("a {} sink", kind.word())),
-            _ if !kinds.is_empty() => self.check_feature(SINK_ROUTING_LEVEL, "routing alerts by kind"),
-            SinkKind::Webhook | SinkKind::Smtp | SinkKind::Log => Ok(()),
-        }
     }
 }
 

@@ -9,7 +9,7 @@ use crate::event::{Cause, Event, PromotedFrom};
 use crate::guard::{AlertKind, GuardEvent, Promotion, PromotionItem, PromotionState, Severity};
 use crate::ids::{EnvironmentName, Stamp};
 use crate::limits;
-use crate::operation::{FOLDERS_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::quantity;
 use crate::rejection::{Access, ObjectKind, Reason, Rejection};
@@ -21,7 +21,7 @@ use std::sync::Arc;
 
 impl RequestContext<'_> {
     pub(super) fn plan_promotion(&self, from: EnvironmentName, to: EnvironmentName, items: Vec<PromotionItem>) -> DecideResult {
-        check_shape(&from, &to, &items, self.state.members.level())?;
+        check_shape(&from, &to, &items)?;
         self.permit_promotion(&from, &to, &items)?;
         let items = self.redact_diffs(&from, &to, items);
         self.check_own_plans(&from, &to, &items)?;
@@ -347,15 +347,14 @@ impl crate::state::State {
     }
 }
 
-fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem], level: u32) -> Result<(), Rejection> {
+fn check_shape(from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
     if from == to {
         return Err(Rejection::invalid(
             "a promotion needs two different environments: within one environment, copy the secret instead",
         ));
     }
-    let may_be_large = level >= FOLDERS_LEVEL
-        && items.len() <= limits::LARGE_PROMOTION_ITEMS_MAX
-        && codec::encoded_bytes(&items) <= limits::LARGE_PROMOTION_BYTES_MAX;
+    let may_be_large =
+        items.len() <= limits::LARGE_PROMOTION_ITEMS_MAX && codec::encoded_bytes(&items) <= limits::LARGE_PROMOTION_BYTES_MAX;
     if items.is_empty() || (items.len() > limits::PROMOTION_ITEMS_MAX && !may_be_large) {
         return Err(Rejection::invalid(format!("a promotion must include 1 to {} secrets", limits::PROMOTION_ITEMS_MAX)));
     }

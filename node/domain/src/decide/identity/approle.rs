@@ -10,7 +10,7 @@ use crate::identity::{
 };
 use crate::ids::{Accessor, IdentityName};
 use crate::limits;
-use crate::operation::{CUBBYHOLE_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::policy::vault_settings::{LOGIN_NETWORKS, MACHINES};
 use crate::rejection::{ObjectKind, Rejection};
@@ -150,9 +150,6 @@ impl RequestContext<'_> {
 
     /// Validates a secret id's metadata and networks. Its networks must be within the machine's.
     fn check_secret_id_options(&self, options: &SecretIdOptions, machine: &Machine) -> Result<(), Rejection> {
-        if !options.is_empty() {
-            self.state.check_feature(CUBBYHOLE_LEVEL, "a secret id with its own restrictions")?;
-        }
         if let Some(other) = options.networks.iter().find(|network| !is_machine_subnet(network, machine)) {
             return Err(Rejection::invalid(format!("{other} is not within the networks of machine {}", machine.name)));
         }

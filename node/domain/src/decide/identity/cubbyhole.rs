@@ -12,7 +12,6 @@ use bytes::Bytes;
 
 impl RequestContext<'_> {
     pub(super) fn decide_cubbyhole(&self, request: CubbyholeCommand) -> DecideResult {
-        self.state.check_level(Operation::CubbyholeWrite)?;
         self.check_default_policy()?;
         self.check_no_batch("have no cubbyhole")?;
         match request {

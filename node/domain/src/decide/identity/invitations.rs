@@ -9,7 +9,7 @@ use crate::identity::{
 };
 use crate::ids::TokenHash;
 use crate::limits;
-use crate::operation::{Operation, RECOVERY_LEVEL};
+use crate::operation::Operation;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::token::is_within;
@@ -18,7 +18,6 @@ use bytes::Bytes;
 impl RequestContext<'_> {
     /// The caller gets the link and could use it, so this is decided and recorded as if they chose the password.
     pub(in crate::decide) fn invite(&self, invite: Invite, is_without_policy: bool) -> DecideResult {
-        self.state.check_feature(RECOVERY_LEVEL, "an invitation")?;
         let Invite { name, placeholder: password, ttl_ms, invitee } = invite;
         let link = WrapSpec {
             hash: password.hash,

@@ -85,7 +85,6 @@ impl RequestContext<'_> {
     pub(super) fn put_issuer_with_groups(&self, issuer: Issuer, claim: String) -> DecideResult {
         let claim = GroupsClaim { issuer: issuer.name.clone(), claim };
         let (mut events, reply) = self.put_issuer(issuer)?;
-        self.state.check_groups_level("a groups claim")?;
         if !(1..=limits::TEXT_BYTES_MAX).contains(&claim.claim.len()) || contains_token(&claim.claim) {
             let max = limits::TEXT_BYTES_MAX;
             return Err(Rejection::invalid(format!("a groups claim must have 1 to {max} bytes and must not contain a token")));

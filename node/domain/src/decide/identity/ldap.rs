@@ -5,7 +5,6 @@ use super::login::{Authenticated, FailedLogin, LoginError};
 use crate::decide::Context;
 use crate::identity::{GROUPS, Issuer, LdapLogin, LoginFailure, PERSON, TokenAttributes};
 use crate::limits;
-use crate::operation::LDAP_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -14,7 +13,6 @@ use crate::token::Token;
 const USERNAME: &str = "username";
 
 pub(super) fn authenticate(state: &State, context: &Context, login: &LdapLogin) -> Result<Authenticated, LoginError> {
-    state.check_feature(LDAP_LEVEL, "LDAP login").map_err(LoginError::Rejected)?;
     let (event, mut token) = super::jwt::authenticate(state, context, &login.person)?;
     let base = state.identity.issuer(&login.person.issuer).filter(|base| base.is_ldap());
     let base = base.ok_or(LoginError::Failed(FailedLogin { user: None, cause: LoginFailure::Keys }))?;

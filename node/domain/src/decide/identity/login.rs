@@ -8,7 +8,7 @@ use crate::decide::{CommandReply, Context, DecideResult};
 use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginCommand, LoginFailure, ProviderReport};
 use crate::ids::{IdentityName, Stamp};
-use crate::operation::{Operation, PEOPLE_LEVEL, RECOVERY_LEVEL};
+use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -61,7 +61,7 @@ fn authenticate(state: &State, context: &Context, command: &LoginCommand) -> Opt
 pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -> DecideResult {
     if let Some(token) = command.token().and_then(|hash| state.token(hash)) {
         // A retry after a lost response: only the node that generated this token knows its hash.
-        let operation = command.describe().0.for_level(state.members().level());
+        let operation = command.describe().0;
         let event = Event::Observed { operation, environment: None, subject: token.accessor.to_string() };
         return Ok((vec![event], CommandReply::Done));
     }
@@ -83,7 +83,7 @@ pub(crate) fn log_in(state: &State, context: &Context, command: &LoginCommand) -
                     _ => (apply_use_limit(state, token), None),
                 };
                 let (token, attributes) = apply_mount_limits(state, context.address, token, attributes)?;
-                let mut events = vec![login_record(state, login, event)];
+                let mut events = vec![login_record(login, event)];
                 events.extend(attach_attributes(state, super::admit(state, context, token)?, attributes));
                 events.extend(person_records);
                 Ok((events, CommandReply::Done))
@@ -116,9 +116,9 @@ fn check_person(
 }
 
 /// An LDAP login is authenticated like a JWT of its mount's issuer, but recorded as an LDAP login.
-fn login_record(state: &State, login: &LoginCommand, event: IdentityEvent) -> Event {
+fn login_record(login: &LoginCommand, event: IdentityEvent) -> Event {
     match (login, event) {
-        (LoginCommand::Directory(_), IdentityEvent::JwtLoggedIn { subject, .. }) if state.members().level() >= RECOVERY_LEVEL => {
+        (LoginCommand::Directory(_), IdentityEvent::JwtLoggedIn { subject, .. }) => {
             Event::Observed { operation: Operation::LoginLdap, environment: None, subject }
         }
         (_, event) => Event::Identity(event),
@@ -176,7 +176,6 @@ pub(crate) fn failure_events(state: &State, context: &Context, command: &LoginCo
         return super::wrapping::interception_alert(state, context, hash).into_iter().collect();
     }
     let (login, report) = command.split();
-    let report = report.filter(|_| state.members().level() >= PEOPLE_LEVEL);
     match authenticate(state, context, login) {
         Some(Err(LoginError::Failed(FailedLogin { user, cause }))) => {
             let failed = Event::Identity(IdentityEvent::LoginFailed { login: login.auth_method(), user, cause });

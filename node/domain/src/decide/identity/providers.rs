@@ -4,7 +4,6 @@ use crate::decide::Context;
 use crate::decide::areas::{AuthenticatedUser, people};
 use crate::event::Event;
 use crate::identity::{LoginCommand, ProviderAssertion};
-use crate::operation::PEOPLE_LEVEL;
 use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::Token;
@@ -20,7 +19,6 @@ pub(super) fn apply_statement(
     statement: &ProviderAssertion,
     token: &mut Token,
 ) -> Result<Vec<Event>, Rejection> {
-    state.check_feature(PEOPLE_LEVEL, "a login with a provider's statement")?;
     let subject = match login {
         LoginCommand::Jwt(login) => &login.subject,
         LoginCommand::Directory(login) => &login.person.subject,

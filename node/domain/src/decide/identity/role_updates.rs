@@ -5,7 +5,6 @@ use crate::decide::{DecideResult, RequestContext};
 use crate::event::Event;
 use crate::identity::{Grants, IdentityCommand, IdentityEvent, Issuer, LoginSource, RoleUpdate};
 use crate::ids::PolicyName;
-use crate::operation::ACL_LEVEL;
 use crate::policy::PolicyView;
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -18,7 +17,7 @@ impl Command {
     #[must_use]
     pub fn preserve_tokens(self, state: &State) -> Command {
         let update = match &self {
-            Command::Identity(command) if state.members.level() >= ACL_LEVEL => as_update(IdentityCommand::clone(command)),
+            Command::Identity(command) => as_update(IdentityCommand::clone(command)),
             _ => None,
         };
         match update.filter(|update| adds_no_denial(state, update)) {
@@ -31,7 +30,6 @@ impl Command {
 impl RequestContext<'_> {
     /// Decided like the change that revokes tokens, so it needs the same permissions.
     pub(super) fn update_role(&self, update: RoleUpdate) -> DecideResult {
-        self.state.check_feature(ACL_LEVEL, "changing a role without revoking its tokens")?;
         let (events, reply) = self.decide_identity(update.into_revoking_command())?;
         let events = events.into_iter().map(|event| match event {
             Event::Identity(event) => Event::Identity(self.preserve_tokens(event)),

@@ -6,7 +6,6 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, TokenAttributes, VaultTokenSpec};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName};
 use crate::limits;
-use crate::operation::ENTITIES_LEVEL;
 use crate::policy::acl::Scope;
 use crate::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, VAULT_ENV};
 use crate::policy::{Capability, TokenScope};
@@ -22,7 +21,6 @@ const DEFAULT: &str = "default";
 impl RequestContext<'_> {
     pub(super) fn create_vault_token(&self, request: VaultTokenSpec) -> DecideResult {
         let VaultTokenSpec { spec, note: attributes } = request;
-        self.state.check_feature(ENTITIES_LEVEL, "a token with metadata")?;
         check_metadata(&attributes)?;
         let mut policies = spec.policies.clone();
         let roles = spec.roles.clone();
@@ -129,7 +127,6 @@ impl RequestContext<'_> {
 
     /// Revokes a token and orphans its children, like Vault's `revoke-orphan`.
     pub(super) fn revoke_orphan(&self, accessor: Accessor) -> DecideResult {
-        self.state.check_feature(ENTITIES_LEVEL, "revoking a token without its child tokens")?;
         let token = self.find_token(accessor)?;
         let principal = token.principal.clone();
         if self.state.children_count(&accessor) == 0 {
@@ -175,7 +172,7 @@ impl RequestContext<'_> {
     pub(in crate::decide) fn may_use_token_path(&self, capability: Capability, path: &str) -> bool {
         let may =
             |environment: EnvironmentName| self.state.authorize(&self.access(), capability, Some(&environment), path).is_ok();
-        self.state.members.level() >= ENTITIES_LEVEL && EnvironmentName::parse(VAULT_ENV).is_ok_and(may)
+        EnvironmentName::parse(VAULT_ENV).is_ok_and(may)
     }
 
     /// Rejects a caller who may not create orphan tokens.

@@ -6,7 +6,7 @@ use crate::event::Event;
 use crate::identity::{Failures, Grants, IdentityEvent, PasswordChange, TotpSpec, User, UserSpec, user_principal};
 use crate::ids::IdentityName;
 use crate::limits;
-use crate::operation::{Operation, PEOPLE_LEVEL};
+use crate::operation::Operation;
 use crate::policy::{Capability, ROOT};
 use crate::rejection::{ObjectKind, Rejection};
 use crate::token::Login;
@@ -196,7 +196,6 @@ impl RequestContext<'_> {
             // Like removing a second factor, this can make a known password enough.
             self.check_login_grants(&user.grants, &user_principal(&name))?;
         }
-        self.state.check_feature(PEOPLE_LEVEL, "changing whether a user needs a second factor")?;
         done(IdentityEvent::TotpRequirementSet { name, required })
     }
 }

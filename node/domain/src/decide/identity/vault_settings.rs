@@ -5,7 +5,6 @@ use crate::decide::Context;
 use crate::identity::{Issuer, TokenAttributes, jwt_principal};
 use crate::ids::{EnvironmentName, Stamp};
 use crate::limits::LOGIN_TTL_MS_MAX;
-use crate::operation::ENTITIES_LEVEL;
 use crate::policy::vault_settings::{MACHINES, NO_DEFAULT_POLICY, TOKEN_USES, USERS, VAULT_ENV};
 use crate::rejection::Rejection;
 use crate::state::{AuthMount, AuthMountLimits, State};
@@ -69,7 +68,7 @@ pub(super) fn apply_mount_limits(
         token.terms.renewal_ms = 0;
         token.terms.expires_latest = token.expires;
     }
-    if (is_bare || is_batch) && state.members.level() >= ENTITIES_LEVEL {
+    if is_bare || is_batch {
         let attributes = attributes.get_or_insert_with(|| TokenAttributes::new(token.accessor));
         attributes.is_bare |= is_bare;
         attributes.is_batch = is_batch;

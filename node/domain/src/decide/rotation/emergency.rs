@@ -9,7 +9,6 @@ use crate::event::Event;
 use crate::guard::{AlertKind, EnvironmentChange, Severity};
 use crate::ids::{EnvironmentName, PrincipalName, RequestId, SecretPath};
 use crate::limits;
-use crate::operation::EMERGENCIES_LEVEL;
 use crate::policy::{AccessContext, Capability};
 use crate::quantity;
 use crate::rejection::{ObjectKind, Rejection};
@@ -19,7 +18,6 @@ use std::sync::Arc;
 
 impl RequestContext<'_> {
     pub(super) fn set_emergency_approvals(&self, environment: EnvironmentName, approvals: u32) -> DecideResult {
-        self.state.check_feature(EMERGENCIES_LEVEL, "approval of emergency rotations")?;
         self.permit_system(Capability::Governance, environment.as_str())?;
         self.state.environment(&environment)?;
         if approvals > limits::APPROVALS_MAX {

@@ -5,7 +5,6 @@ use super::done;
 use crate::decide::{DecideResult, RequestContext};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::limits;
-use crate::operation::GENERATORS_LEVEL;
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 use crate::rotation::{Generator, GeneratorKind, RotationEvent, Schedule, Strategy, Target, When};
@@ -23,7 +22,6 @@ impl RequestContext<'_> {
     ) -> DecideResult {
         let created = self.permit(Capability::Create, &environment, path.clone());
         created.or_else(|_| self.permit(Capability::Update, &environment, path.clone()))?;
-        self.state.check_feature(GENERATORS_LEVEL, "rotating a generated value without a schedule")?;
         let secret = self.state.environment(&environment)?.secret(&path)?;
         let newest = secret.readable(None)?;
         if newest.number != version {

@@ -3,31 +3,14 @@
 
 use super::uses_connection;
 use crate::ids::EnvironmentName;
-use crate::operation::{ISSUED_KEYS_LEVEL, MAINTENANCE_LEVEL};
 use crate::rejection::Rejection;
-use crate::rotation::{Connection, Phase, Run, Schedule, Strategy, SystemKind, SystemTls};
+use crate::rotation::{Connection, Phase, Run, Schedule, Strategy, SystemKind};
 use crate::state::State;
 
 impl State {
-    /// Refuses a connection that not every member can use yet.
-    ///
-    /// # Errors
-    /// `Conflict` while a node of an older release is a member.
-    pub fn check_connection_level(&self, connection: &Connection) -> Result<(), Rejection> {
-        if matches!(connection.tls, SystemTls::CaOnly { .. }) || !connection.servers().1.is_empty() {
-            return self.check_feature(MAINTENANCE_LEVEL, "a connection with read replicas or verify_ca");
-        }
-        if connection.kind.issues_keys() {
-            self.check_feature(ISSUED_KEYS_LEVEL, "a connection that issues keys")
-        } else {
-            Ok(())
-        }
-    }
-
     /// Rejects changing a connection's kind to or from one that issues keys, because its schedules and rotations were validated
     /// for the old kind. Also rejects changing the address while a rotation has keys to revoke there.
     pub(super) fn check_connection_kind(&self, environment: &EnvironmentName, new: &Connection) -> Result<(), Rejection> {
-        self.check_connection_level(new)?;
         let rotation = self.rotation.environment(environment);
         // A failing rotation does not block the change: it may be failing because the target has a new address.
         let holds_keys = |run: &Run| uses_connection(run, &new.name) && run.phase != Phase::Waiting && run.failures == 0;

@@ -19,11 +19,11 @@ use crate::decide::quota;
 use crate::event::Event;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
 use crate::limits;
-use crate::operation::{Operation, ROTATION_CANCEL_LEVEL};
+use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::redaction::contains_token;
 use crate::rejection::{ObjectKind, Rejection};
-use crate::rotation::{Connection, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target, TargetBinding};
+use crate::rotation::{Connection, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target, TargetBinding};
 use crate::secret::{Secret, SecretMetadata};
 use crate::state::{ExposureView, State};
 use custody::{Custody, Origin, Trigger};
@@ -31,7 +31,6 @@ use std::sync::Arc;
 
 impl RequestContext<'_> {
     pub(super) fn decide_rotation(&self, command: RotationCommand) -> DecideResult {
-        self.state.check_rotation_level()?;
         match command {
             RotationCommand::CheckConnection { environment, name, admin } => self.check_connection(environment, &name, admin),
             RotationCommand::PutConnection { environment, connection } => self.put_connection(environment, *connection),
@@ -338,8 +337,7 @@ impl RequestContext<'_> {
     fn cancel_run(&self, environment: EnvironmentName, path: SecretPath) -> DecideResult {
         let (path, run) = self.run_of(&environment, path)?;
         let why = format!("{} cancelled it", self.token.principal);
-        let is_supported = self.state.members.level() >= ROTATION_CANCEL_LEVEL;
-        let step = if is_supported { RunStep::Cancelled { why } } else { RunStep::GivenUp { why } };
+        let step = RunStep::Cancelled { why };
         if !run.allows(&step) {
             let found = if run.is_published() { format!("v{} already", run.version) } else { "already finishing".into() };
             return Err(Rejection::Conflict { path: format!("the rotation of {path}"), found, expected: "in progress".into() });
@@ -376,11 +374,6 @@ impl State {
         self.areas.leases.dependent_of(environment, name)
     }
 
-    /// Rejects rotation commands while members of an older release could not read their records.
-    fn check_rotation_level(&self) -> Result<(), Rejection> {
-        self.check_level(Operation::SchedulePut)
-    }
-
     /// Checks that all members support an operation.
     ///
     /// # Errors
@@ -409,10 +402,7 @@ impl State {
     fn abandon_stale_run(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Event> {
         let run = self.rotation.environment(environment).runs.get(&secret.id)?;
         let step = RunStep::GivenUp { why: format!("v{} was written during the rotation", secret.newest) };
-        // Below `ROTATION_CANCEL_LEVEL`, a new request joins an abandoned rotation and is dropped with it. So at those levels,
-        // abandon only a run that is removed immediately.
-        let may_end = run.phase == Phase::Waiting || self.members.level() >= ROTATION_CANCEL_LEVEL;
-        let is_stale = may_end && run.beginning.from != secret.newest && run.allows(&step);
+        let is_stale = run.beginning.from != secret.newest && run.allows(&step);
         is_stale.then(|| {
             let environment = environment.clone();
             let path = secret.path.clone();

@@ -24,7 +24,6 @@ struct RunContext<'a> {
 }
 
 pub(in crate::decide) fn system_command(state: &State, context: &Context, command: &RotationSystemCommand) -> DecideResult {
-    state.check_rotation_level()?;
     let ctx = |environment, id| RunContext::new(state, environment, id, context.stamp);
     let events = match command {
         RotationSystemCommand::Begin { environment, secret, schedule, beginning: start, failure } => {

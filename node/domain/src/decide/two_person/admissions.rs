@@ -44,7 +44,6 @@ impl State {
 
     /// The record that admits a workload as it is defined now.
     pub(crate) fn admit_workload(&self, workload: &Workload, now: Stamp) -> Result<Event, Rejection> {
-        self.check_feature(ADMISSIONS_LEVEL, "admission of workloads")?;
         let definition = self.definition(workload).ok_or_else(|| Rejection::not_found("workload", workload))?;
         let mut admission = self.new_admission(workload, &definition, AdmissionSource::Confirmation);
         if admission.permissions.is_empty() {

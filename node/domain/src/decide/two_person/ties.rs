@@ -4,7 +4,6 @@ use super::ApprovalRequest;
 use crate::decide::RequestContext;
 use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
-use crate::operation::MAINTENANCE_LEVEL;
 
 impl RequestContext<'_> {
     /// Why one person may control both the caller and the requester or an earlier approver.
@@ -86,7 +85,7 @@ impl RequestContext<'_> {
             let requester = state.label(requester);
             return format!(". The request is older than the confirmation of {requester}, who can cancel and repeat it");
         }
-        tied.filter(|_| state.members().level() >= MAINTENANCE_LEVEL).map_or_else(String::new, |(user, _)| {
+        tied.map_or_default(|(user, _)| {
             format!(". If you are two people, have that confirmed for later requests: `holdfast user confirm {user} --propose`")
         })
     }

@@ -4,7 +4,7 @@
 //! Whether a policy allows the approval is a separate question, which each kind answers first.
 
 use super::workload_ties::Participant;
-use crate::areas::administration::{ADMISSIONS_LEVEL, AdminRequest, AdmissionSource, Workload};
+use crate::areas::administration::{AdminRequest, AdmissionSource, Workload};
 use crate::areas::changes::{Change, ChangeRequest};
 use crate::decide::RequestContext;
 use crate::decide::areas::administration::requests as admin;
@@ -190,9 +190,6 @@ impl State {
         let needs_confirmation = assurance != Assurance::Basic
             && self.areas.changes.protected_since().is_some()
             && matches!(workload, Workload::Machine(_) | Workload::Token(_));
-        if self.members().level() < ADMISSIONS_LEVEL {
-            return if needs_confirmation { Err(ApprovalRefusal::NotAPerson) } else { Ok(()) };
-        }
         if assurance == Assurance::Confirmation {
             return Err(ApprovalRefusal::NotAPerson);
         }

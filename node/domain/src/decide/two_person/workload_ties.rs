@@ -3,7 +3,6 @@
 //! people's own logins.
 
 use super::is_root;
-use crate::areas::administration::ADMISSIONS_LEVEL;
 use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::state::State;
@@ -73,9 +72,6 @@ impl<'a> Participant<'a> {
     /// Why one person may control both. `None` if they are independent.
     pub(super) fn why_tied(&self, other: &Participant<'a>) -> Option<String> {
         let state = self.state;
-        if state.members().level() < ADMISSIONS_LEVEL {
-            return None;
-        }
         let why = state
             .why_same_runner(&self.holders, &other.holders)
             .or_else(|| state.why_overlap(&self.inviters, &other.holders))

@@ -6,7 +6,6 @@ use crate::areas::pipelines::Pipeline;
 use crate::decide::RequestContext;
 use crate::ids::PolicyName;
 use crate::limits;
-use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL};
 use crate::policy::{Capabilities, PolicyView, ROOT, Rule};
 use crate::state::State;
 use crate::token::Token;
@@ -80,7 +79,7 @@ impl RequestContext<'_> {
     /// What to append to a refusal to grant these policies.
     pub(in crate::decide) fn grant_hint(&self, to: Option<&Grantee>, policies: &[&PolicyName], flags: &str) -> String {
         let names: Vec<&str> = policies.iter().map(|policy| policy.as_str()).collect();
-        if self.state.members().level() < MAINTENANCE_LEVEL || names.contains(&ROOT) {
+        if names.contains(&ROOT) {
             return String::new();
         }
         let Some(to) = to.map(ToString::to_string) else {
@@ -91,7 +90,7 @@ impl RequestContext<'_> {
 
     /// What to append to a refusal to write a policy or, without `rules`, to delete it.
     pub(in crate::decide) fn edit_hint(&self, name: &PolicyName, rules: Option<&[Rule]>) -> String {
-        if self.state.members().level() < APPROVALS_LEVEL || Pipeline::name_of_policy(name).is_some() {
+        if Pipeline::name_of_policy(name).is_some() {
             return String::new();
         }
         let Some(rules) = rules else { return format!(". Ask for approval with `holdfast policy delete {name} --propose`") };
@@ -105,7 +104,7 @@ impl RequestContext<'_> {
     pub(in crate::decide) fn removal_hint(&self, from: &Grantee, before: &[PolicyName], after: &[PolicyName]) -> String {
         let removed = before.iter().filter(|policy| !after.contains(policy) && self.state.has_denials(policy));
         let flags: Vec<String> = removed.map(|policy| format!("--remove-policy {policy}")).collect();
-        if self.state.members().level() < APPROVALS_LEVEL || flags.is_empty() {
+        if flags.is_empty() {
             return String::new();
         }
         let (kind, name) = from.parts();

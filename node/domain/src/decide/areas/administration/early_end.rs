@@ -2,7 +2,7 @@
 
 use super::grants::ended_event;
 use super::holder::Holder;
-use crate::areas::administration::{END_GRANT_LEVEL, GrantRecord, Grantee};
+use crate::areas::administration::{GrantRecord, Grantee};
 use crate::decide::RequestContext;
 use crate::event::Event;
 use crate::identity::user_principal;
@@ -18,7 +18,6 @@ pub(super) fn decide(
     policies: &[PolicyName],
 ) -> Result<Vec<Event>, Rejection> {
     let state = ctx.state;
-    state.check_feature(END_GRANT_LEVEL, "ending a temporary grant")?;
     if !(1..=limits::TOKEN_POLICIES_MAX).contains(&policies.len()) {
         return Err(Rejection::invalid(format!("name 1 to {} policies whose grant is to end", limits::TOKEN_POLICIES_MAX)));
     }

@@ -8,13 +8,11 @@ use crate::decide::policies::check_not_root;
 use crate::decide::{RequestContext, new_names};
 use crate::event::Event;
 use crate::limits;
-use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{PolicyView, ROOT};
 use crate::rejection::{Reason, Rejection};
 use crate::state::State;
 
 pub(super) fn edit(ctx: &RequestContext<'_>, edit: &PolicyEdit) -> Result<Vec<Event>, Rejection> {
-    ctx.state.check_feature(APPROVALS_LEVEL, "a request to edit a policy")?;
     let PolicyEdit { name, rules, if_version } = edit.clone();
     check_not_root(&name)?;
     let version = ctx.state.policy(&name).map_or(0, PolicyView::version);
@@ -49,7 +47,6 @@ pub(super) fn normalize(state: &State, removal: &PolicyRemoval) -> Result<Policy
 }
 
 pub(super) fn remove(state: &State, PolicyRemoval { from, policies }: &PolicyRemoval) -> Result<Vec<Event>, Rejection> {
-    state.check_feature(APPROVALS_LEVEL, "a request to remove a policy")?;
     let (kind, name) = from.parts();
     let holder = Holder::find(state, from).ok_or_else(|| Rejection::not_found(kind, name))?;
     if let Some(missing) = policies.iter().find(|policy| !holder.policies().contains(policy)) {

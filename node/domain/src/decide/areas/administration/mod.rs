@@ -41,7 +41,6 @@ use crate::state::State;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &AdministrationCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     if !matches!(command, AdministrationCommand::EndGrant { .. }) {
         ctx.permit_system(Capability::Identities, &subject).map_err(|denial| match command {
             AdministrationCommand::ListGrants => denial,

@@ -10,7 +10,6 @@ use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
 use crate::identity::user_principal;
 use crate::ids::{PrincipalName, Stamp};
-use crate::operation::APPROVALS_LEVEL;
 use crate::policy::{Capability, ROOT};
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -161,7 +160,7 @@ pub(in crate::decide) fn why_dependent(
     }
     // For an approver with an interactive login, the general two-person rule already checks who controlled the identity provider
     // at the time of that login.
-    if state.members().level() >= APPROVALS_LEVEL && state.issuer_of(approver).is_some_and(|role| role.is_interactive()) {
+    if state.issuer_of(approver).is_some_and(|role| role.is_interactive()) {
         return None;
     }
     let controls =

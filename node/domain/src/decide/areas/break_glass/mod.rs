@@ -33,12 +33,10 @@ use crate::areas::{AreaEvent, Described};
 use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::limits;
-use crate::operation::Operation;
 use crate::rejection::Rejection;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &BreakGlassCommand) -> DecideResult {
     use BreakGlassCommand as C;
-    ctx.state.check_level(Operation::BreakGlassRequest)?;
     let observed = || {
         let (operation, _, subject) = command.describe();
         Ok((vec![Event::Observed { operation, environment: None, subject }], CommandReply::Done))

@@ -63,7 +63,6 @@ pub(super) fn not_found(name: &IdentityName) -> Rejection {
 fn check_people(ctx: &RequestContext<'_>, profile: &Profile) -> Result<(), Rejection> {
     let state = ctx.state;
     for group in profile.groups() {
-        state.check_group_references()?;
         state.referenced_group(group, profile.updated).ok_or_else(|| Rejection::missing(ObjectKind::Group, group))?;
     }
     let mut deciders = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers);

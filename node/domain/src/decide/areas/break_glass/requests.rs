@@ -8,7 +8,6 @@ use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::ids::{IdentityName, Stamp};
 use crate::limits;
-use crate::operation::Operation;
 use crate::policy::{PolicyView, ROOT};
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
@@ -80,11 +79,6 @@ pub(super) fn check_withdraw(ctx: &RequestContext<'_>, incident: &Incident) -> R
 
 /// The records that open the review of a root token from `operator root`. They follow `earlier` other records of the same decision.
 pub(in crate::decide) fn open_root_review(state: &State, token: &Token, earlier: usize) -> Result<Vec<Event>, Rejection> {
-    // Generating a root token is the last resort, so it must work during a rolling upgrade, even if no review can be recorded
-    // yet.
-    if state.check_level(Operation::BreakGlassRoot).is_err() {
-        return Ok(Vec::new());
-    }
     let id = state.revision.0 + 1 + earlier as u64;
     let now = token.created;
     let profile = Profile::empty(IdentityName::parse(ROOT)?, token.principal.clone());

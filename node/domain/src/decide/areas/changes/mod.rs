@@ -38,7 +38,7 @@ mod views;
 pub use auto_apply::AutoApply;
 pub(in crate::decide) use enforcement::{check_effects, check_rotation};
 
-use crate::areas::changes::{ChangesCommand, ChangesEvent, ChangesSystemCommand, EVICTED_REQUESTS_LEVEL, Outcome, RequestRef};
+use crate::areas::changes::{ChangesCommand, ChangesEvent, ChangesSystemCommand, Outcome, RequestRef};
 use crate::areas::{AreaEvent, Described};
 use crate::decide::guard::alerts;
 use crate::decide::secrets::check_sealed;
@@ -49,7 +49,6 @@ use crate::state::State;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ChangesCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     let observed = |environment| vec![Event::Observed { operation, environment, subject }];
     let events = match command {
         ChangesCommand::SetRule(rule) => rules::set(ctx, rule)?,
@@ -60,10 +59,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &ChangesCommand) -> Deci
             observed(environment.clone())
         }
         ChangesCommand::Read { id } => observed(requests::find_visible(ctx, *id)?.change.environment().cloned()),
-        ChangesCommand::ReadEvicted(request) => {
-            ctx.state.check_feature(EVICTED_REQUESTS_LEVEL, "reading a change request from the audit log")?;
-            observed(requests::check_visible(ctx, request)?.change.environment().cloned())
-        }
+        ChangesCommand::ReadEvicted(request) => observed(requests::check_visible(ctx, request)?.change.environment().cloned()),
         ChangesCommand::Propose { change, reason, prepared } => return requests::propose(ctx, change, reason, prepared),
         ChangesCommand::Approve { id } => requests::approve(ctx, requests::find_open(ctx, *id)?)?,
         ChangesCommand::Reject { id, reason } => requests::reject(ctx, requests::find_open(ctx, *id)?, reason)?,
@@ -90,7 +86,6 @@ pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &ChangesCommand) -
 }
 
 pub(super) fn system_command(state: &State, context: &Context, system_command: &ChangesSystemCommand) -> DecideResult {
-    state.check_level(system_command.describe().0)?;
     let (ChangesSystemCommand::Expire { id } | ChangesSystemCommand::Rewrap { id, .. }) = system_command;
     let found = state.areas.changes.request(*id).filter(|request| request.closure.is_none());
     let found = found.ok_or_else(|| Rejection::not_found("open change request", id))?;

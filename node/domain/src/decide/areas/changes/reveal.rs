@@ -22,7 +22,6 @@ impl State {
     pub fn may_reveal_change(&self, access: &AccessContext<'_>, request: &ChangeRequest) -> bool {
         let context = Context { address: access.address, clock: access.clock, ..Context::at(access.now) };
         request.is_open(access.now)
-            && self.check_level(Operation::ChangeReveal).is_ok()
             && self.restricting_grant(&access.token.accessor).is_none()
             && decide(&RequestContext { state: self, context: &context, token: &Arc::new(access.token.clone()) }, request).is_ok()
     }

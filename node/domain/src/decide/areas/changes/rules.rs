@@ -1,7 +1,7 @@
 //! Setting, weakening and removing the rule of a folder.
 
 use super::to_event;
-use crate::areas::changes::{AUTO_APPLY_LEVEL, Change, ChangeRequest, ChangeRule, ChangesEvent, Exception};
+use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangesEvent, Exception};
 use crate::areas::stores::Direction;
 use crate::decide::guard::alerts;
 use crate::decide::{RequestContext, quota};
@@ -98,9 +98,6 @@ pub(super) fn any_path(rule: &ChangeRule) -> String {
 fn with_exceptions(state: &State, rule: &ChangeRule) -> Result<ChangeRule, Rejection> {
     if !(1..=limits::APPROVALS_MAX).contains(&rule.approvals) {
         return Err(Rejection::invalid(format!("a rule must require 1 to {} approvals", limits::APPROVALS_MAX)));
-    }
-    if rule.has_auto_apply() {
-        state.check_feature(AUTO_APPLY_LEVEL, "applying changes automatically")?;
     }
     let targets = state.rotation.environment(&rule.environment).schedules.keys().filter(|target| rule.is_reached_by(target));
     let routes = state.areas.stores.of(&rule.environment).routes.values();

@@ -15,7 +15,6 @@ use crate::event::{Cause, Event};
 use crate::guard::{Difference, DifferenceKind};
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
-use crate::operation::APPROVALS_LEVEL;
 use crate::policy::Capability;
 use crate::policy::vault_settings::is_setting;
 use crate::rejection::Rejection;
@@ -148,9 +147,7 @@ pub(super) fn check_fresh(state: &State, environment: &EnvironmentName, items: &
 /// Whether the caller may propose a put although they may not write the path. `promote` allows that, because it already lets them
 /// request a value there. It never lets them apply the put.
 fn may_only_propose(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> bool {
-    ctx.state.members().level() >= APPROVALS_LEVEL
-        && ctx.permit_write(environment, path.clone()).is_err()
-        && ctx.permit(Capability::Promote, environment, path.clone()).is_ok()
+    ctx.permit_write(environment, path.clone()).is_err() && ctx.permit(Capability::Promote, environment, path.clone()).is_ok()
 }
 
 /// Decides a command for a proposal, whose writes are discarded.

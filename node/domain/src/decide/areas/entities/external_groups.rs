@@ -3,48 +3,14 @@
 //! No permission is checked at a login, because the authors of both the group alias and the issuer had to hold the group's
 //! policies.
 
-use super::logins::link_login;
-use super::{apply_changes, changed_result};
-use crate::areas::entities::{AliasLogin, Change, Entities, EntityId, Entry, EntryBody, Group, GroupSync};
-use crate::decide::{Context, DecideResult};
-use crate::identity::{Issuer, LoginSource};
+use crate::areas::entities::{Change, Entities, EntityId, Entry, EntryBody, Group};
+use crate::identity::Issuer;
 use crate::ids::PrincipalName;
-use crate::operation::Operation;
-use crate::record::Digest;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
 
-pub(super) fn system_command(state: &State, context: &Context, sync: &GroupSync) -> DecideResult {
-    state.check_groups_level("an external group")?;
-    let changes = state.plan_group_sync(sync)?;
-    apply_changes(&state.areas.entities, &changes, context)?;
-    changed_result(Operation::GroupSync, sync.principal.as_str(), changes)
-}
-
 impl State {
-    /// The changes that a login causes in external groups, before `PEOPLE_LEVEL`. From then on they are part of the login's own decision.
-    ///
-    /// # Errors
-    /// If the login was revoked meanwhile, or the user belongs in a group but can get no entity.
-    pub fn plan_group_sync(&self, sync: &GroupSync) -> Result<Vec<Change>, Rejection> {
-        let is_logged_in = self.token_by_accessor(&sync.token).is_some_and(|token| token.principal == sync.principal);
-        let (true, Some(LoginSource::Issuer(issuer))) = (is_logged_in, self.identity.login_source(&sync.principal)) else {
-            return Err(Rejection::NotLoggedIn("the token of this login was revoked meanwhile: log in again".into()));
-        };
-        let entities = &self.areas.entities;
-        let providers = self.group_providers(issuer);
-        if !providers.iter().any(|provider| entities.group_aliases_at(provider).next().is_some()) {
-            return Ok(Vec::new());
-        }
-        let reported = reported_groups(self, issuer, sync.groups.iter().flatten());
-        let mut changes = self.plan_entity(sync, !reported.is_empty())?;
-        let mut after = entities.clone();
-        after.apply(&changes, self.stamp(), &mut Digest::default()).map_err(Rejection::invalid)?;
-        changes.extend(self.plan_memberships(&after, issuer, &sync.principal, &reported, sync.groups.is_some()));
-        Ok(changes)
-    }
-
     /// Makes a principal's entity a member of exactly the `reported` groups of its provider. `lists_groups` is whether the
     /// provider sent a group list at all.
     pub(super) fn plan_memberships(
@@ -72,25 +38,6 @@ impl State {
             }
         }
         changes
-    }
-
-    /// Ties the principal to the entity of its alias name, so that the memberships of the right entity are updated.
-    fn plan_entity(&self, sync: &GroupSync, needs_entity: bool) -> Result<Vec<Change>, Rejection> {
-        let entities = &self.areas.entities;
-        let principal = &sync.principal;
-        let Some((mount, fallback)) = self.alias_for(principal) else { return Ok(Vec::new()) };
-        let link = |name: &str| {
-            let login = AliasLogin { principal: principal.clone(), mount: mount.clone(), name: name.to_owned(), ids: sync.ids };
-            link_login(self, &login).and_then(|changes| self.check_link(principal, changes))
-        };
-        let name = sync.alias_name.as_deref().filter(|name| needs_entity || entities.alias_at(false, &mount, name).is_some());
-        match name.map(link) {
-            Some(Ok(changes)) => Ok(changes),
-            // If the name is taken, link the user under the fallback name. Without an entity, they would escape their groups'
-            // deny rules.
-            _ if needs_entity && entities.alias_for(principal).is_none() => link(&fallback),
-            _ => Ok(Vec::new()),
-        }
     }
 
     pub(super) fn check_link(&self, principal: &PrincipalName, changes: Vec<Change>) -> Result<Vec<Change>, Rejection> {

@@ -11,7 +11,7 @@ use crate::areas::entities::{Change, EntitiesSystemCommand, EntityId, Entry};
 use crate::decide::{Context, DecideResult};
 use crate::ids::{PrincipalName, Stamp, Times};
 use crate::limits;
-use crate::operation::{MAINTENANCE_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::state::State;
 use data_encoding::HEXLOWER;
@@ -24,9 +24,6 @@ impl State {
     pub fn idle_identity_steps(&self, times: Times) -> Vec<EntitiesSystemCommand> {
         let now = times.log;
         let retention = times.retention.as_stamp();
-        if self.members().level() < MAINTENANCE_LEVEL {
-            return Vec::new();
-        }
         let table = &self.areas.entities;
         // A token that a login has created can outlive it, and has the policies of its entity too.
         let in_use = LazyCell::new(|| {
@@ -55,7 +52,7 @@ impl State {
 /// Rewrites the alias of a CI identity once a day, so that its date tells the last login.
 pub(super) fn record_login(state: &State, principal: &PrincipalName, now: Stamp) -> Option<Change> {
     let (entry, _) = state.areas.entities.alias_for(principal)?;
-    let is_due = state.members().level() >= MAINTENANCE_LEVEL && entry.updated.plus_ms(limits::LOGIN_RECORD_INTERVAL_MS) <= now;
+    let is_due = entry.updated.plus_ms(limits::LOGIN_RECORD_INTERVAL_MS) <= now;
     (is_due && is_workload(state, principal)).then(|| Change::update(entry, entry.about.clone()))
 }
 

@@ -8,14 +8,13 @@ use crate::decide::{Context, DecideResult};
 use crate::identity::{CertRole, IdentityState, LoginSource, SIGNED_BY, jwt_principal, normalize_case};
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName};
 use crate::limits;
-use crate::operation::{ENTITIES_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 pub(super) fn system_command(state: &State, context: &Context, login: &AliasLogin) -> DecideResult {
-    state.check_feature(ENTITIES_LEVEL, "an entity")?;
     let changes = link_login(state, login)?;
     if changes.iter().any(|change| matches!(change, Change::Put(entry) if state.adds_foreign_login(entry))) {
         return Err(Rejection::invalid(format!("{:?} is reserved for users who log in with that mount's keys", login.name)));

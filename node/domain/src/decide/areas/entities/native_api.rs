@@ -21,7 +21,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &NamedCommand) -> Decide
     let state = ctx.state;
     let subject = command.subject();
     let name = command.name.as_str();
-    state.check_groups_level("the native API for entities and groups")?;
     let entities = &state.areas.entities;
     let found = entities.find(command.is_about_group(), name);
     let missing = || Rejection::missing(if command.is_about_group() { ObjectKind::Group } else { ObjectKind::Entity }, name);

@@ -24,7 +24,6 @@ type Events = Result<Vec<Event>, Rejection>;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &OffboardingCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     ctx.permit_system(Capability::Identities, &subject)?;
     let mut events = match command {
         OffboardingCommand::Read { .. } => Vec::new(),
@@ -35,7 +34,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &OffboardingCommand) -> 
 }
 
 pub(super) fn system_command(state: &State, context: &Context, system_command: &OffboardingSystemCommand) -> DecideResult {
-    state.check_level(Operation::OffboardAccessEnded)?;
     let OffboardingSystemCommand::EndAccess { principal } = system_command;
     if state.areas.offboarding.left(principal).is_none_or(|left| left.access_ended.is_some()) {
         return Err(Rejection::not_found("departure of", principal));

@@ -8,7 +8,6 @@ pub(in crate::decide) use profiles::{profile_records, refusal_record};
 pub(in crate::decide) use provider_changes::{confirm_provider, describe_provider, provider_records};
 pub(in crate::decide) use roles::role_record;
 
-use crate::areas::administration::ADMISSIONS_LEVEL;
 use crate::areas::credentials::NoRequest;
 use crate::areas::people::{DistinctPair, PeopleCommand, PeopleEvent};
 use crate::areas::{AreaEvent, Described};
@@ -24,7 +23,6 @@ use std::sync::Arc;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &PeopleCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     ctx.permit_system(Capability::Identities, &subject)?;
     let events = match command {
         PeopleCommand::ListDuplicates => vec![Event::Observed { operation, environment: None, subject }],
@@ -72,7 +70,7 @@ fn check_impartial(ctx: &RequestContext<'_>, logins: [&PrincipalName; 2], subjec
         |login: &&PrincipalName| callers.iter().any(|caller| caller == *login || state.duplicate_reason(caller, login).is_some());
     let why = match logins.into_iter().find(is_caller) {
         Some(own) => format!("{} could be using this token, so another administrator must decide", state.label(own)),
-        None if state.members().level() < ADMISSIONS_LEVEL || state.is_impartial(ctx.token, logins) => return Ok(()),
+        None if state.is_impartial(ctx.token, logins) => return Ok(()),
         None => "either of them could be using this token, so another administrator must decide with their own login".to_owned(),
     };
     Err(Rejection::Denied {

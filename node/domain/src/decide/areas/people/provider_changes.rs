@@ -11,7 +11,6 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, Issuer};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::APPROVALS_LEVEL;
 use crate::policy::ROOT;
 use crate::policy::vault_settings::{EXTERNAL_AUTH, EXTERNAL_ROLES, VAULT_ENV};
 use crate::rejection::Rejection;
@@ -25,7 +24,7 @@ type RoleWrite = (Grantee, Option<[u8; 32]>);
 /// The records that accompany an event which the holder of `token` caused.
 pub(in crate::decide) fn provider_records(state: &State, token: &Token, event: &Event, now: Stamp) -> Vec<Event> {
     let writes = role_writes(state, event);
-    if writes.is_empty() || state.members().level() < APPROVALS_LEVEL {
+    if writes.is_empty() {
         return Vec::new();
     }
     let is_obsolete = |change: &&ProviderChange| {
@@ -47,7 +46,6 @@ pub(in crate::decide) fn provider_records(state: &State, token: &Token, event: &
 
 /// Confirms a role's provider, also for the other roles that have it.
 pub(in crate::decide) fn confirm_provider(state: &State, role: &Grantee, now: Stamp) -> Result<Vec<Event>, Rejection> {
-    state.check_feature(APPROVALS_LEVEL, "confirmation of identity providers")?;
     let (kind, name) = role.parts();
     state.provider_fingerprint(role).ok_or_else(|| Rejection::not_found(kind, name))?;
     // The approver sees the current provider, so sessions from an undone change stay tied.

@@ -5,19 +5,14 @@ use crate::areas::people::{PeopleEvent, RoleHistory};
 use crate::event::Event;
 use crate::identity::{IdentityEvent, Issuer};
 use crate::ids::Stamp;
-use crate::operation::{APPROVALS_LEVEL, PEOPLE_LEVEL};
 use crate::state::State;
-use crate::token::Token;
 use std::sync::Arc;
 
-/// The record that accompanies an event which the holder of `token` caused.
-pub(in crate::decide) fn role_record(state: &State, token: &Token, event: &IdentityEvent, now: Stamp) -> Option<Event> {
-    if state.members().level() < PEOPLE_LEVEL {
-        return None;
-    }
+/// The record that accompanies a change of a login role.
+pub(in crate::decide) fn role_record(state: &State, event: &IdentityEvent, now: Stamp) -> Option<Event> {
     let event = match event {
         IdentityEvent::IssuerPut { issuer } | IdentityEvent::IssuerUpdated { issuer } => {
-            PeopleEvent::RoleWritten(Arc::new(history_after(state, token, issuer, now)?))
+            PeopleEvent::RoleWritten(Arc::new(history_after(state, issuer, now)?))
         }
         IdentityEvent::IssuerDeleted { name } => PeopleEvent::RoleDeleted(state.areas.people.role(name)?.issuer.clone()),
         _ => return None,
@@ -26,7 +21,7 @@ pub(in crate::decide) fn role_record(state: &State, token: &Token, event: &Ident
 }
 
 /// `None` if the role needs no history, or it stays the same.
-fn history_after(state: &State, token: &Token, issuer: &Issuer, now: Stamp) -> Option<RoleHistory> {
+fn history_after(state: &State, issuer: &Issuer, now: Stamp) -> Option<RoleHistory> {
     let old = state.identity.issuer(&issuer.name);
     let stored = state.areas.people.role(&issuer.name);
     let proves_mfa = state.has_mfa_claims(issuer);
@@ -37,14 +32,9 @@ fn history_after(state: &State, token: &Token, issuer: &Issuer, now: Stamp) -> O
         (&old.url, &old.keys, &old.audience, old.is_oidc_only())
             == (&issuer.url, &issuer.keys, &issuer.audience, issuer.is_oidc_only())
     });
-    let authors = if keeps_provider {
-        stored.and_then(|stored| stored.authors.clone())
-    } else {
-        Some(Vec::from_iter(state.creator_chain(token)))
-    };
     let history = RoleHistory {
         issuer: issuer.name.clone(),
-        authors: authors.filter(|_| state.members().level() < APPROVALS_LEVEL),
+        authors: None,
         updated: if keeps_provider { stored.map_or(Stamp(0), |stored| stored.updated) } else { now },
         proves_mfa,
     };

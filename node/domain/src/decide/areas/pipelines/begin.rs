@@ -14,7 +14,6 @@ use crate::token::{Login, Token, TokenLimits, is_within};
 use std::sync::Arc;
 
 pub(in crate::decide) fn begin(state: &State, context: &Context, request: &BeginRun) -> DecideResult {
-    state.check_level(Operation::PipelineBegin)?;
     let pipelines = &state.areas.pipelines;
     let name = &request.pipeline;
     let now = context.stamp;

@@ -23,13 +23,11 @@ use crate::areas::pipelines::{PipelinesCommand, PipelinesEvent, RunStep, run_pat
 use crate::areas::{AreaEvent, Described};
 use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
-use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &PipelinesCommand) -> DecideResult {
     use PipelinesCommand as C;
-    ctx.state.check_level(Operation::PipelineBegin)?;
     permit(ctx, command)?;
     let run = |id: &u64| ctx.state.areas.pipelines.run(*id).ok_or_else(|| Rejection::missing(ObjectKind::PipelineRun, id));
     let mut events = match command {

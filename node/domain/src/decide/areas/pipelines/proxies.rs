@@ -5,7 +5,6 @@ use crate::areas::proxies::{FOLDER, proxy_path};
 use crate::decide::RequestContext;
 use crate::decide::disclosure::Scope;
 use crate::ids::IdentityName;
-use crate::operation::PROXIES_LEVEL;
 use crate::policy::{Capability, Conditions, PathPattern, Rule};
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -24,7 +23,6 @@ impl State {
 pub(super) fn rule(ctx: &RequestContext<'_>, pipeline: &Pipeline, name: &IdentityName) -> Result<Rule, Rejection> {
     let environment = &pipeline.environment;
     let path = proxy_path(name.as_str());
-    ctx.state.check_feature(PROXIES_LEVEL, "a pipeline with proxies")?;
     ctx.state.authorize(&ctx.access(), Capability::Use, Some(environment), path.as_str())?;
     ctx.check_unconditional(Capability::Use, environment, Scope::Path(&path))?;
     ctx.state.environment(environment)?;

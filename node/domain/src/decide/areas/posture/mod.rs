@@ -17,7 +17,6 @@ use crate::areas::{AreaEvent, Described};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::EnvironmentName;
-use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
@@ -27,7 +26,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PostureCommand) -> Deci
     use PostureCommand as C;
     let state = ctx.state;
     let posture = &ctx.state.areas.posture;
-    state.check_level(Operation::PostureReport)?;
     permit(ctx, command)?;
     let changed = |event| Ok((vec![to_event(event)], CommandReply::Done));
     let environment = match command {
@@ -54,7 +52,6 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PostureCommand) -> Deci
 }
 
 pub(super) fn system_command(state: &State, context: &Context, system_command: &PostureSystemCommand) -> DecideResult {
-    state.check_level(Operation::PostureReport)?;
     match system_command {
         PostureSystemCommand::RotateExpiring { .. } => {
             Err(Rejection::invalid("a due date replaces no value: only a schedule does"))

@@ -29,7 +29,6 @@ use crate::rejection::{ObjectKind, Rejection};
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ProtectionCommand) -> DecideResult {
     use ProtectionCommand as C;
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     if let C::AddCanary { environment, path } | C::RemoveCanary { environment, path } = command {
         ctx.permit_operation(operation, environment, path.clone())?;
     } else {

@@ -9,7 +9,6 @@ use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
-use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::rotation::RotationEvent;
 use crate::secret::Secret;
@@ -68,7 +67,6 @@ pub(in crate::decide::areas) fn system_command(
     context: &Context,
     system_command: &ProtectionSystemCommand,
 ) -> DecideResult {
-    state.check_level(Operation::DetectionReport)?;
     let protection = &state.areas.protection;
     let now = context.stamp;
     let events = match system_command {

@@ -23,7 +23,6 @@ pub(in crate::decide::areas) fn system_command(
     context: &Context,
     system_command: &ProxiesSystemCommand,
 ) -> DecideResult {
-    state.check_level(Operation::ProxyEcho)?;
     let ProxiesSystemCommand::RecordEcho { environment, name, caller, record } = system_command;
     let subject = proxy_path(name.as_str());
     let mut events = vec![Event::Observed { operation: Operation::ProxyEcho, environment: Some(environment.clone()), subject }];

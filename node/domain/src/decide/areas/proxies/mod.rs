@@ -26,7 +26,6 @@ use crate::rejection::{Reason, Rejection};
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ProxiesCommand) -> DecideResult {
     use ProxiesCommand as C;
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     let event = match command {
         C::Use { environment, name, request, origin } => return calls::call(ctx, environment, name, request, origin.as_ref()),
         C::Put { environment, name, secret, settings } => definitions::put(ctx, environment, name, secret, settings)?,

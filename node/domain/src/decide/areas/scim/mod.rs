@@ -25,7 +25,6 @@ type Events = Result<Vec<Event>, Rejection>;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ScimCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.state.check_level(operation)?;
     permit(ctx, command)?;
     let observed = Event::Observed { operation, environment: None, subject: subject.clone() };
     let events = match command {

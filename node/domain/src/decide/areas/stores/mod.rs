@@ -24,14 +24,12 @@ use crate::areas::{AreaEvent, Described};
 use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath};
-use crate::operation::Operation;
 use crate::policy::Capability;
 use crate::rejection::Rejection;
 use std::sync::Arc;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &StoresCommand) -> DecideResult {
     use StoresCommand as C;
-    ctx.state.check_level(Operation::StorePut)?;
     let (operation, environment, subject) = command.describe();
     let environment = EnvironmentName::parse(&environment)?;
     match command {

@@ -13,7 +13,6 @@ use crate::event::Event;
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::{EnvironmentName, IdentityName, Stamp};
 use crate::limits;
-use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::sync::Arc;
@@ -23,7 +22,6 @@ pub(in crate::decide::areas) fn system_command(
     context: &Context,
     system_command: &StoresSystemCommand,
 ) -> DecideResult {
-    state.check_level(Operation::StorePut)?;
     let events = match system_command {
         StoresSystemCommand::LogIn { environment, store, version } => {
             let store = current_store(state, environment, store, *version)?;

@@ -6,7 +6,6 @@ use crate::areas::transit::{CreationMode, ImportState, KeyOperation, KeySettings
 use crate::decide::{DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
-use crate::operation::ENTITIES_LEVEL;
 use crate::rejection::Rejection;
 use std::sync::Arc;
 
@@ -17,7 +16,6 @@ pub(super) fn permit(
     key: &SecretPath,
     operation: KeyOperation,
 ) -> Result<Target, Rejection> {
-    ctx.state.check_feature(ENTITIES_LEVEL, "an imported key")?;
     let target = authorize(ctx, environment, key, operation)?;
     permit_external_key(ctx, &target, CreationMode::Restored)?;
     Ok(target)
