@@ -10,11 +10,10 @@ fn the_table_of_operations_never_drifts() {
     assert_golden("operations", &lines.collect::<Vec<_>>());
 }
 
+/// A new operation with a lower number would be recorded while a member of the previous release cannot decode it.
 #[test]
-fn the_feature_level_that_an_operation_needs_never_drifts() {
-    let newer = Operation::ALL.iter().filter(|operation| operation.level() > 0);
-    let lines = newer.map(|operation| (operation.word().to_owned(), operation.level().to_string()));
-    assert_golden("levels", &lines.collect::<Vec<_>>());
+fn only_the_operations_of_the_previous_release_need_no_feature_level() {
+    assert_eq!(Operation::ALL.iter().filter(|operation| operation.level() == 0).count(), 448);
 }
 
 /// A changed line can widen a break-glass grant or a held pipeline run.

@@ -4,7 +4,7 @@ use crate::invariants::WRAPPED_KEY_MARK;
 use node_domain::Command;
 use node_domain::command::{BootstrapSpec, Expectation, Selection, TokenSpec, TransactChange, TransactItem};
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, SecretPath};
-use node_domain::operation::Operation;
+use node_domain::operation::{NEWEST_LEVEL, Operation};
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::Sealed;
 use node_domain::secret::{MetadataPatch, SecretType};
@@ -267,9 +267,10 @@ impl Request {
                 subject: "x//y".into(),
                 rejection: node_domain::Rejection::invalid("it does not parse"),
             },
-            Request::BootstrapAgain => {
-                Command::Found(Box::new(BootstrapSpec { environments: Vec::new(), root_token: [99; 32], keys: None }))
-            }
+            Request::BootstrapAgain => Command::FoundAtLevel {
+                founding: Box::new(BootstrapSpec { environments: Vec::new(), root_token: [99; 32], keys: None }),
+                level: NEWEST_LEVEL,
+            },
             _ => Command::ListEnvironments,
         }
     }

@@ -4,9 +4,9 @@ use super::draft::{self, Draft, DraftChange, DraftRequest, DraftValue, ENVIRONME
 use super::naive::{Model, ModelError, Policy, Reply, RequestContext, Secret, Status, Token, Version};
 use super::request::{Change, Expect, MetadataChange, ModelRule, Request, Value, Versions, token_hash};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
-use node_domain::command::{BootstrapSpec, SystemCommand};
+use node_domain::command::BootstrapSpec;
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
-use node_domain::members::{Build, MembersSystemCommand, Placement};
+use node_domain::operation::NEWEST_LEVEL;
 use node_domain::policy::Rule;
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::secret::VersionState;
@@ -59,17 +59,12 @@ impl Walk {
         let name = |name: &str| EnvironmentName::parse(name).unwrap();
         let environments =
             ENVIRONMENTS.iter().enumerate().map(|(index, env)| (name(env), [index as u8; 16], WRAPPED_KEY_MARK.into())).collect();
-        let bootstrap_command = Command::Found(Box::new(BootstrapSpec { environments, root_token: token_hash(0), keys: None }));
+        let bootstrap_command = Command::FoundAtLevel {
+            founding: Box::new(BootstrapSpec { environments, root_token: token_hash(0), keys: None }),
+            level: NEWEST_LEVEL,
+        };
         let context = RequestContext { now: walk.now, token: None, request: u64::MAX, content: 0 };
         walk.decide(&context, bootstrap_command).expect("a new cluster can be founded");
-        // The only member announces its feature level.
-        let member = (1, Placement { zone: String::new(), voter: true });
-        let build = Build { level: 2, version: String::new() };
-        for command in [MembersSystemCommand::See { members: vec![member] }, MembersSystemCommand::Announce { node: 1, build }] {
-            let context = RequestContext { now: walk.now, token: None, request: walk.next_id(), content: 0 };
-            walk.decide(&context, Command::System(Box::new(SystemCommand::Members(command))))
-                .expect("the membership command is accepted");
-        }
         walk.model.records = walk.replayed.revision().0;
         walk.model.stamp = walk.replayed.stamp().0;
         walk.populate();

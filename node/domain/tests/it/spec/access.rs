@@ -46,11 +46,9 @@ fn a_rule_for_one_environment_does_not_apply_to_another() {
         .when("ana", read_in("staging", "a"))
         .then_reads(["a v1"])
         .when("ana", read("a"))
-        .then_denies(
-            "ana has no business in production (a): this attempt is recorded as a violation: the one for staging is staging:a",
-        )
+        .then_denies("ana has no access to production (a); the attempt was recorded as a violation. Did you mean staging:a?")
         .when("ana", put_in("production", "b"))
-        .then_denies("ana has no business in production (b): this attempt is recorded as a violation");
+        .then_denies("ana has no access to production (b); the attempt was recorded as a violation");
 }
 
 #[test]

@@ -7,8 +7,8 @@ use matrix::samples::Sample;
 use matrix::ways::DisclosurePath;
 use node_domain::areas::administration::{
     AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
-    AdministrationSystemCommand, Admission, AdmissionSource, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, PolicyEdit,
-    PolicyGrant, PolicyRemoval, Workload,
+    AdministrationSystemCommand, Admission, AdmissionSource, GrantRecord, GrantTerms, Grantee, PolicyEdit, PolicyGrant,
+    PolicyRemoval, Workload,
 };
 use node_domain::areas::changes::Change;
 use node_domain::areas::entities::EntityId;
@@ -16,7 +16,7 @@ use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::identity::{IdentityCommand, PasswordChange};
 use node_domain::ids::{IdentityName, Stamp};
-use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
@@ -48,7 +48,6 @@ fn grant() -> PolicyGrant {
 /// First creates a user who has chosen their own password.
 fn with_guest(command: AdministrationCommand) -> Request {
     Box::new(move |world| {
-        members::at_feature_level(MAINTENANCE_LEVEL)(world);
         world.establish_all([put_policy("guests", vec![rule("list", "none")]), create_user("guest", &["guests"])]);
         logged_in("guest")(world);
         let user = world.state.identity().user(&guest()).unwrap();
@@ -93,10 +92,7 @@ fn a_temporary_grant_is_not_listed_once_its_policy_is_removed() {
 fn end_grant(grantee: Option<&str>, policies: &[&str]) -> Request {
     let grantee = grantee.map(|text| Grantee::parse(text).unwrap());
     let command = AdministrationCommand::EndGrant { grantee, policies: policies.iter().map(|name| policy(name)).collect() };
-    Box::new(|world| {
-        members::at_feature_level(END_GRANT_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Administration(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Administration(command))))
 }
 
 /// Root has granted `shared`, `extra` and `freeze` to the guest for a limited time. `freeze` has a deny rule.

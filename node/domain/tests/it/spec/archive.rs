@@ -6,7 +6,6 @@ use node_domain::areas::archive::{Archive, ArchiveEvent, ArchiveSystemCommand, A
 use node_domain::areas::{Area, AreaEvent, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::ids::{Revision, Stamp};
-use node_domain::operation::ARCHIVE_LEVEL;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
@@ -16,17 +15,9 @@ fn segment(first: u64, last: u64) -> ArchivedSegment {
     ArchivedSegment { first, last, chain: [1; 32], stamp: Stamp(9), digest: [0xAB; 32], bytes: 16 << 20 }
 }
 
-fn report_segment(first: u64, last: u64) -> Request {
+pub(super) fn archived(first: u64, last: u64) -> Request {
     let stored = AreaSystemCommand::Archive(ArchiveSystemCommand::Stored(segment(first, last)));
     Box::new(move |_| Command::System(Box::new(SystemCommand::Area(stored))))
-}
-
-/// Raises all members to the archive's feature level, then reports these records as archived.
-pub(super) fn archived(first: u64, last: u64) -> Request {
-    Box::new(move |world| {
-        members::at_feature_level(ARCHIVE_LEVEL)(world);
-        report_segment(first, last)(world)
-    })
 }
 
 #[test]
@@ -36,7 +27,7 @@ fn an_archived_segment_is_recorded_in_the_journal_and_the_next_may_overlap_it() 
     let world = outcome.then_records([line]).then_is_done();
     assert_eq!(world.state.areas().archive.segment_of(Revision(2)), Some(&segment(1, 3)));
     // A segment of another node begins before the end of the one that was stored last.
-    let world = world.when("nobody", report_segment(2, 5)).then_is_done();
+    let world = world.when("nobody", archived(2, 5)).then_is_done();
     assert_eq!(world.state.areas().archive.newest(), Revision(5));
 }
 
@@ -44,21 +35,12 @@ fn an_archived_segment_is_recorded_in_the_journal_and_the_next_may_overlap_it() 
 fn a_stale_or_non_contiguous_segment_is_refused() {
     let world = given([added("live", 1)]).when("nobody", archived(1, 3)).then_is_done();
     let ahead = world.state.revision().0 + 100;
+    let outcome = world.when("nobody", archived(1, 3)).then_refuses("records 1 to 3 are not next: the archive ends at record 3");
     let outcome =
-        world.when("nobody", report_segment(1, 3)).then_refuses("records 1 to 3 are not next: the archive ends at record 3");
-    let outcome = outcome
-        .when("nobody", report_segment(5, 6))
-        .then_refuses("records 4 to 4 are missing between the archive and this segment");
+        outcome.when("nobody", archived(5, 6)).then_refuses("records 4 to 4 are missing between the archive and this segment");
     outcome
-        .when("nobody", report_segment(4, ahead))
+        .when("nobody", archived(4, ahead))
         .then_refuses(&format!("records 4 to {ahead} are not next: the archive ends at record 3"));
-}
-
-#[test]
-fn archiving_requires_its_feature_level() {
-    let needed =
-        "the cluster is at feature level 0, not 4, which an archive of the journal needs: let every node run this release first";
-    given([]).when("nobody", report_segment(1, 1)).then_refuses(needed);
 }
 
 #[test]

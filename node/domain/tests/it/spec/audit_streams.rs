@@ -35,8 +35,7 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         O::AuditRetentionRead => Sample::Asked(ask(C::ReadRetention)),
         O::SnapshotName => Sample::Asked(ask(C::NameSnapshot { name: "year-end".into() })),
         O::SnapshotUnname => Sample::Asked(ask(C::UnnameSnapshot { name: "year-end".into() })),
-        O::ApplicationEvent => Sample::Asked(Box::new(|world| {
-            members::at_feature_level(O::ApplicationEvent.level())(world);
+        O::ApplicationEvent => Sample::Asked(Box::new(|_| {
             Command::Area(Box::new(AreaCommand::AuditStreams(C::RecordEvent(Box::new(application_event())))))
         })),
         _ => return None,
@@ -152,10 +151,7 @@ fn pending(world: &World, name: &str) -> u64 {
 }
 
 fn ask(command: C) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(Operation::AuditStreamPut.level())(world);
-        Command::Area(Box::new(AreaCommand::AuditStreams(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::AuditStreams(command))))
 }
 
 fn put_stream(stream_name: &str, from: Option<u64>) -> Request {

@@ -1,26 +1,23 @@
-//! Bootstrapping (`Command::Found`): the first command of a cluster, which is applied only once.
+//! Bootstrapping (`Command::FoundAtLevel`): the first command of a cluster, which is applied only once.
 //!
 //! To *found* a cluster is to initialize it. The `founding` field holds its first environments, keys and root token.
 
 use super::world::bootstrap_spec;
 use super::*;
 use node_domain::command::BootstrapSpec;
-use node_domain::{Command, limits};
-
-fn bootstrap(spec: BootstrapSpec) -> Request {
-    Box::new(|_| Command::Found(Box::new(spec)))
-}
+use node_domain::limits;
 
 #[test]
 fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
     let outcome = uninitialized_world()
-        .when("nobody", bootstrap(bootstrap_spec(["production", "staging"], [0; 32])))
+        .when("nobody", initialize(bootstrap_spec(["production", "staging"], [0; 32])))
         .by("holdfast")
         .then_records([
             "cluster.found - - done",
             "environment.create production - done",
             "environment.create staging - done",
             "token.create - root done",
+            "level.raised - features v20 done",
         ]);
     let state = &outcome.world.state;
     assert_eq!(
@@ -36,10 +33,10 @@ fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
 #[test]
 fn a_cluster_is_bootstrapped_only_once() {
     given([])
-        .when("root", bootstrap(bootstrap_spec(["other"], [9; 32])))
+        .when("root", initialize(bootstrap_spec(["other"], [9; 32])))
         .then_refuses("the cluster is already initialized")
         .then_records(["cluster.found - - refused"])
-        .when("nobody", bootstrap(bootstrap_spec([], [9; 32])))
+        .when("nobody", initialize(bootstrap_spec([], [9; 32])))
         .then_refuses("the cluster is already initialized");
 }
 
@@ -51,7 +48,7 @@ fn no_token_is_valid_before_bootstrap() {
 #[test]
 fn bootstrap_refuses_duplicate_environments() {
     uninitialized_world()
-        .when("root", bootstrap(bootstrap_spec(["production", "staging", "production"], [0; 32])))
+        .when("root", initialize(bootstrap_spec(["production", "staging", "production"], [0; 32])))
         .then_refuses("an environment is listed twice in the bootstrap data");
 }
 
@@ -60,17 +57,11 @@ fn bootstrap_accepts_at_most_256_environments() {
     let names: Vec<String> = (0..=limits::ENVIRONMENTS_MAX).map(|index| format!("e{index}")).collect();
     let environments = names.iter().map(|name| (environment(name), [1; 16], "key".into())).collect();
     uninitialized_world()
-        .when("root", bootstrap(BootstrapSpec { environments, root_token: [0; 32], keys: None }))
+        .when("root", initialize(BootstrapSpec { environments, root_token: [0; 32], keys: None }))
         .then_refuses("a cluster has at most 256 environments");
 }
 
 #[test]
 fn a_new_cluster_has_its_feature_level_before_any_member_has_announced_one() {
-    let spec = Box::new(bootstrap_spec(["production"], [0; 32]));
-    let level = node_domain::operation::NEWEST_LEVEL;
-    let world = uninitialized_world()
-        .when("nobody", Box::new(move |_| Command::FoundAtLevel { founding: spec, level }))
-        .by("holdfast")
-        .then_is_done();
-    assert_eq!(world.state.members().level(), level);
+    assert_eq!(given([]).state.members().level(), node_domain::operation::NEWEST_LEVEL);
 }

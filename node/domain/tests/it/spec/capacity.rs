@@ -5,7 +5,6 @@
 use super::*;
 use node_domain::capacity::{Usage, caps, usage};
 use node_domain::members::READ_NODE_IDS;
-use node_domain::operation::MAINTENANCE_LEVEL;
 use std::collections::BTreeSet;
 
 /// Entries under these caps are never removed. The caps are large enough for one addition a day for ten years.
@@ -111,7 +110,7 @@ fn highest_usage(world: &World, name: &str) -> Usage {
 impl CapacityFixture {
     /// Caps of more than `rounds_max` items get two rounds, and those of more than `filled_max` are not filled.
     fn check(&self, rounds_max: usize, filled_max: usize) {
-        let mut empty = given([members::at_feature_level(MAINTENANCE_LEVEL)]).without_invariant_checks();
+        let mut empty = given([]).without_invariant_checks();
         (self.prepare)(&mut empty);
         let mut world = empty.clone();
         (self.create)(&mut world, 1);

@@ -25,7 +25,7 @@ fn a_copy_takes_the_newest_value_and_its_metadata() {
 fn a_copy_overwrites_a_live_secret_only_if_it_expects_its_version() {
     given([added("a", 1), added("b", 1), added("b", 2)])
         .when("root", copy("a", "b"))
-        .then_refuses("b is at v2, not absent")
+        .then_refuses("b already exists (version 2)")
         .then_records(["secret.copy production a refused"])
         .when("root", copy_if("a", "b", 1))
         .then_refuses("b is at v2, not v1")
@@ -55,7 +55,7 @@ fn an_expired_value_cannot_be_copied() {
     world
         .and(later_ms(60_000))
         .when("root", copy("a", "b"))
-        .then_refuses(&format!("a v1 is expired since {} ms: put a new version", end.as_ms()))
+        .then_refuses(&format!("a v1 expired at {}: put a new version", proto_reason::format_time(end.as_ms())))
         .then_records(["secret.copy production a refused"]);
 }
 

@@ -8,14 +8,10 @@ use node_domain::areas::{AreaRow, audit_streams::AuditStreamsRow};
 use node_domain::command::Selection;
 use node_domain::guard::{EnvironmentChange, GuardCommand};
 use node_domain::keys::{KeysCommand, KeysRow, KeysSystemCommand, WrappedKeys};
-use node_domain::operation::{LIFECYCLE_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::state::StateRow;
 use node_domain::{Command, limits};
 use proto_record::codec::{self, Kind};
-
-fn at_deletion_level() -> Fact {
-    members::at_feature_level(LIFECYCLE_LEVEL)
-}
 
 pub(super) fn delete_environment(name: &str) -> Request {
     keys::ask(KeysCommand::DeleteEnvironment { environment: environment(name) })
@@ -29,7 +25,7 @@ fn recreate(version: u32) -> Request {
 
 #[test]
 fn an_environment_is_deleted_once_every_version_is_destroyed() {
-    let world = given([at_deletion_level(), added("a", 1), added("a", 2), done(rename("a", "b"))]);
+    let world = given([added("a", 1), added("a", 2), done(rename("a", "b"))]);
     let world = world.when("root", delete_environment(HOME)).then_fails_with("in use by secrets (b)").and(done(destroy("b")));
     let world = world.when("root", delete_environment(HOME)).then_fails_with("deleted secrets that are not destroyed (b)");
     let outcome = world.and(done(destroy_those("b", these(&[1])))).when("root", delete_environment(HOME));
@@ -41,14 +37,14 @@ fn an_environment_is_deleted_once_every_version_is_destroyed() {
 
 #[test]
 fn a_refusal_names_only_what_the_caller_may_list() {
-    given([at_deletion_level(), added("a", 1), added("b", 1), granted("ana", "environments", "*"), granted("ana", "list", "b")])
+    given([added("a", 1), added("b", 1), granted("ana", "environments", "*"), granted("ana", "list", "b")])
         .when("ana", delete_environment(HOME))
         .then_fails_with("in use by secrets (b)");
 }
 
 #[test]
 fn nothing_that_a_lagging_node_encrypted_for_the_old_environment_enters_the_new_one() {
-    let mut world = given([at_deletion_level()]);
+    let mut world = given([]);
     let sealed = world.seal("late");
     let environments = world
         .state
@@ -66,7 +62,7 @@ fn nothing_that_a_lagging_node_encrypted_for_the_old_environment_enters_the_new_
 
 #[test]
 fn deleting_an_environment_at_the_limit_allows_a_new_one() {
-    let mut world = given([at_deletion_level()]);
+    let mut world = given([]);
     for at in 2..limits::ENVIRONMENTS_MAX {
         world = world.when_unchecked("root", create_environment(format!("e{at}").leak()));
     }
@@ -81,16 +77,9 @@ fn a_deletion_bypasses_no_other_control() {
     for (request, why) in
         [(keys::seal(HOME), "is sealed"), (strict, "the approvals"), (list_environments(), "would lead to staging")]
     {
-        given([at_deletion_level(), granted("ana", "environments", HOME), done(request)])
-            .when("ana", delete_environment(HOME))
-            .then_fails_with(why);
+        given([granted("ana", "environments", HOME), done(request)]).when("ana", delete_environment(HOME)).then_fails_with(why);
     }
-    given([at_deletion_level(), done(create_environment("vault"))])
-        .when("root", delete_environment("vault"))
-        .then_fails_with("Vault API");
-    given([members::at_feature_level(LIFECYCLE_LEVEL - 1)])
-        .when("root", delete_environment(HOME))
-        .then_fails_with("feature level");
+    given([done(create_environment("vault"))]).when("root", delete_environment("vault")).then_fails_with("Vault API");
 }
 
 /// Everything that an operation stores about an environment must block its deletion, be removed with it, or be listed in `may_remain`.
@@ -101,7 +90,7 @@ fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
     let full = matrix::full_world().without_invariant_checks();
     for operation in Operation::ALL.iter().copied() {
         let (Sample::Asked(request) | Sample::Itself(request)) = sample(operation) else { continue };
-        let mut world = full.clone().when("root", request).and(at_deletion_level());
+        let mut world = full.clone().when("root", request).world;
         let secrets = world.state.environment(&environment(HOME)).unwrap().secrets.clone();
         for path in secrets.keys().cloned() {
             let destroy = Command::Destroy { environment: environment(HOME), path, versions: Selection::All };

@@ -89,5 +89,5 @@ fn a_missing_environment_is_revealed_only_to_callers_with_permission() {
         .when("bob", read_in("nowhere", "a"))
         .then_denies("bob may not read a in nowhere: no rule allows it")
         .when("bob", read_in("staging", "a"))
-        .then_denies("bob has no business in staging (a): this attempt is recorded as a violation");
+        .then_denies("bob has no access to staging (a); the attempt was recorded as a violation");
 }

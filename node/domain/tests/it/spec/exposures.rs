@@ -13,7 +13,7 @@ use node_domain::areas::{Area, AreaCommand, AreaEvent, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::{ConnectionName, IdentityName, Revision, SecretId, Stamp};
-use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::rotation::{RotationCommand, RunStep};
 use node_domain::secret::OptionalStamp;
 use node_domain::secret::fingerprints::{Fingerprints, GeneratedFor, Origin, ValueKind};
@@ -42,22 +42,15 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     Some((sample, Vec::new()))
 }
 
-fn at_exposures_level() -> Fact {
-    members::at_feature_level(MAINTENANCE_LEVEL)
-}
+/// The last feature level at which the state kept no exposures.
+const BEFORE_EXPOSURES: u32 = 13;
 
 fn ask(command: AreaCommand) -> Request {
-    Box::new(|world| {
-        at_exposures_level()(world);
-        Command::Area(Box::new(command))
-    })
+    Box::new(|_| Command::Area(Box::new(command)))
 }
 
 fn system_command(step: ExposuresSystemCommand) -> Request {
-    Box::new(|world| {
-        at_exposures_level()(world);
-        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Exposures(step))))
-    })
+    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Exposures(step)))))
 }
 
 fn report_leak(secret_path: &'static str) -> Request {
@@ -95,24 +88,22 @@ fn open_exposure_paths(world: &World) -> String {
 
 #[test]
 fn withdrawing_the_exposure_of_a_comparison_keeps_other_versions_and_causes() {
-    let world =
-        given([at_exposures_level(), added("compared", 1), added("leaked", 1), added("read", 1), done(report_leak("leaked"))]);
+    let world = given([added("compared", 1), added("leaked", 1), added("read", 1), done(report_leak("leaked"))]);
     let [compared, leaked, read] = ["compared", "leaked", "read"].map(|secret_path| first_version(&world, secret_path));
     let versions = [compared, leaked, read].map(|version| (version, Access::Read)).into();
     let opened = ExposuresEvent::Opened { cause: ExposureCause::Leaver(principal("ana")), versions };
     let world = world.recorded(vec![Event::Area(AreaEvent::Exposures(opened))]);
     let withdraw =
-        || system_command(ExposuresSystemCommand::Withdraw { leaver: principal("ana"), versions: vec![compared, leaked] });
-    assert!(world.clone().when("nobody", withdraw()).answer.is_err(), "older members cannot decode the record");
+        system_command(ExposuresSystemCommand::Withdraw { leaver: principal("ana"), versions: vec![compared, leaked] });
     assert!(open_exposure_paths(&world).contains("compared"));
-    let world = world.and(members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL)).and(done(withdraw()));
+    let world = world.and(done(withdraw));
     let open = open_exposure_paths(&world);
     assert_eq!(["compared", "leaked", "read"].map(|at| open.contains(at)), [false, true, true]);
 }
 
 #[test]
 fn a_value_that_a_leaver_knows_is_queued_for_rotation_during_a_grace_period() {
-    let world = given([at_exposures_level(), added("a", 1), rotation::daily("a"), done(rotation::begin("a", "new"))]);
+    let world = given([added("a", 1), rotation::daily("a"), done(rotation::begin("a", "new"))]);
     let record_known_version = |world: World, number| {
         let versions = vec![(VersionId { secret: world.secret("a").id, number }, Access::Read)];
         let opened = ExposuresEvent::Opened { cause: ExposureCause::Leaver(principal("ana")), versions };
@@ -135,7 +126,7 @@ fn a_value_that_a_leaver_knows_is_queued_for_rotation_during_a_grace_period() {
 
 #[test]
 fn an_exposure_follows_its_value() {
-    let mut world = given([at_exposures_level(), added("a", 1), done(copy("a", "early"))]);
+    let mut world = given([added("a", 1), done(copy("a", "early"))]);
     let steps = [
         (report_leak("a"), "a early"),
         (put("a"), "early"),
@@ -155,7 +146,7 @@ fn an_exposure_follows_its_value() {
 
 #[test]
 fn a_read_of_a_version_that_is_no_longer_kept_exposes_its_copy() {
-    let mut world = given([at_exposures_level(), added("a", 1), done(copy("a", "b"))]);
+    let mut world = given([added("a", 1), done(copy("a", "b"))]);
     world.establish_all((0..12).map(|_| put("a")));
     assert!(world.secret("a").version(1).is_none());
     let read = vec![(first_version(&world, "a"), Access::Read)];
@@ -180,8 +171,11 @@ fn a_report_needs_update_and_a_sign_off_needs_governance_a_reason_and_another_pe
 
 #[test]
 fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_they_return() {
-    let mut world = given([added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))]);
-    world = world.and(logged_in("ana")).and(by("ana", read("a"))).and(done(disable("ana"))).and(at_exposures_level());
+    let mut world = given_at(
+        BEFORE_EXPOSURES,
+        [added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))],
+    );
+    world = world.and(logged_in("ana")).and(by("ana", read("a"))).and(done(disable("ana"))).migrated();
     let (leaver, left) = world.state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).next().unwrap();
     let facts = vec![exposures::Fact::Known(first_version(&world, "a"), leaver.clone(), Access::Read)];
     for step in [
@@ -200,8 +194,11 @@ fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_t
 
 #[test]
 fn a_leaver_is_searched_again_when_the_archive_shows_a_token_with_another_name() {
-    let mut world = given([added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))]);
-    world = world.and(done(disable("ana"))).and(at_exposures_level());
+    let mut world = given_at(
+        BEFORE_EXPOSURES,
+        [added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))],
+    );
+    world = world.and(done(disable("ana"))).migrated();
     let left = world.state.areas().exposures.pending().next().unwrap().1;
     let searched = || ExposuresSystemCommand::Found { leaver: principal("ana"), left, versions: Vec::new(), is_last: true };
     let facts = vec![exposures::Fact::TokenCreated { creator: principal("ana"), name: principal("script") }];
@@ -218,7 +215,7 @@ fn a_program_with_a_token_name_per_job_does_not_displace_the_names_of_other_crea
     let created = |creator, name: &str| exposures::Fact::TokenCreated { creator: principal(creator), name: principal(name) };
     let jobs = (0..=exposures::HOLDERS_MAX / 8).map(|job| created("machine/ci", &format!("job-{job}")));
     let facts: Vec<_> = jobs.chain([created("ana", "script")]).collect();
-    let mut world = given([at_exposures_level()]).without_invariant_checks();
+    let mut world = given([]).without_invariant_checks();
     let batches = facts.chunks(exposures::BATCH_SIZE);
     world.establish_all(
         batches.map(|batch| system_command(ExposuresSystemCommand::Note { facts: batch.to_vec(), archived: None })),

@@ -6,8 +6,7 @@ use super::*;
 use node_domain::areas::leases::LeaseSelector;
 use node_domain::command::Attempt;
 use node_domain::ids::Stamp;
-use node_domain::members::MembersEvent;
-use node_domain::operation::{FINAL_ANSWERS_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::state::{FinalAnswer, StateRow};
 use node_domain::{Command, Event, Rejection, State, limits};
 
@@ -15,10 +14,6 @@ use node_domain::{Command, Event, Rejection, State, limits};
 const SAME_ID: u8 = 1;
 const SAME_CONTENT: u64 = 1;
 const MISSING: &str = "secret a does not exist";
-
-fn at_final_answers_level() -> Fact {
-    members::at_feature_level(FINAL_ANSWERS_LEVEL)
-}
 
 fn refused_by_node(operation: Operation, rejection: Rejection) -> Request {
     Box::new(move |_| Command::Malformed { operation, environment: world::HOME.into(), subject: "a".into(), rejection })
@@ -52,9 +47,6 @@ fn no_change_of_the_operation_table_is_applied_after_its_refusal() {
         };
         let repeated = send(send(world.clone()).world);
         let Some(Event::AnsweredAgain { operation: requested, .. }) = repeated.decision.events.first() else { continue };
-        if world.state.members().level() < FINAL_ANSWERS_LEVEL {
-            world = world.recorded(vec![Event::Members(MembersEvent::LevelRaised { level: FINAL_ANSWERS_LEVEL })]);
-        }
         let late = send(world.when_with_id(SAME_ID, SAME_CONTENT, "root", refused_by_node(*requested, refusal.clone())).world);
         if late.answer != Err(refusal.clone()) {
             faults.push((operation.word(), late.answer));
@@ -67,7 +59,7 @@ fn no_change_of_the_operation_table_is_applied_after_its_refusal() {
 
 #[track_caller]
 fn assert_final(before: Fact, who: &str, request: fn() -> Request, meanwhile: Fact) {
-    let first = given([at_final_answers_level(), before]).when_with_id(SAME_ID, SAME_CONTENT, who, request());
+    let first = given([before]).when_with_id(SAME_ID, SAME_CONTENT, who, request());
     let refusal = first.rejection();
     let late = first.and(meanwhile).when_with_id(SAME_ID, SAME_CONTENT, who, request());
     assert_eq!(late.rejection(), refusal);
@@ -86,9 +78,7 @@ fn a_refusal_stays_final_after_its_cause_is_gone() {
 #[test]
 fn a_retry_of_a_no_op_is_also_a_no_op() {
     let revoke_all = || leases::revoke_those(LeaseSelector::Of(principal("root")));
-    let world = given([at_final_answers_level(), leases::with_role(None)])
-        .when_with_id(SAME_ID, SAME_CONTENT, "root", revoke_all())
-        .then_versions([0]);
+    let world = given([leases::with_role(None)]).when_with_id(SAME_ID, SAME_CONTENT, "root", revoke_all()).then_versions([0]);
     let world = world.when("root", leases::ask(leases::create())).then_is_done();
     world.when_with_id(SAME_ID, SAME_CONTENT, "root", revoke_all()).then_is_done().when("root", revoke_all()).then_versions([1]);
 }
@@ -101,23 +91,14 @@ fn a_retryable_refusal_is_not_final() {
         Rejection::NodeFault("no key".into()),
         Rejection::RulesMoved { path: "a".into(), rules: node_domain::ids::Revision(1) },
     ] {
-        let refused = given([at_final_answers_level()]).when_with_id(
-            SAME_ID,
-            SAME_CONTENT,
-            "root",
-            refused_by_node(Operation::SecretPut, rejection),
-        );
+        let refused = given([]).when_with_id(SAME_ID, SAME_CONTENT, "root", refused_by_node(Operation::SecretPut, rejection));
         refused.when_with_id(SAME_ID, SAME_CONTENT, "root", put("a")).then_writes(1);
     }
 }
 
 #[test]
 fn the_request_id_stays_usable_with_another_message_or_token() {
-    let refused = || {
-        given([at_final_answers_level(), granted("ana", "create", "*")])
-            .when_with_id(SAME_ID, SAME_CONTENT, "ana", put_if("a", 3))
-            .world
-    };
+    let refused = || given([granted("ana", "create", "*")]).when_with_id(SAME_ID, SAME_CONTENT, "ana", put_if("a", 3)).world;
     assert_eq!(stored_answers(&refused().state).len(), 1);
     refused().when_with_id(1, 2, "ana", put("a")).then_writes(1);
     let logged_in = refused().and(Box::new(|world| world.token_for("root", "ana", vec![policy("of-ana")], 0)));
@@ -127,7 +108,7 @@ fn the_request_id_stays_usable_with_another_message_or_token() {
 #[test]
 fn a_conflict_that_the_node_retries_is_not_final_but_no_retry_overrides_a_final_one() {
     let retried = |version| attempt(Attempt { retries_conflict: true, ..Attempt::default() }, put_if("a", version));
-    let world = given([at_final_answers_level(), added("a", 1)]);
+    let world = given([added("a", 1)]);
     world
         .clone()
         .when_with_id(SAME_ID, SAME_CONTENT, "root", retried(7))
@@ -142,14 +123,14 @@ fn a_conflict_that_the_node_retries_is_not_final_but_no_retry_overrides_a_final_
 #[test]
 fn a_refused_read_is_final_for_the_change_that_it_is_part_of() {
     let with_request_hash = |request| attempt(Attempt { request_hash: Some(5), ..Attempt::default() }, request);
-    let world = given([at_final_answers_level()]).when_with_id(1, 0, "root", with_request_hash(read("a"))).and(added("a", 1));
+    let world = given([]).when_with_id(1, 0, "root", with_request_hash(read("a"))).and(added("a", 1));
     let read_again = world.when_with_id(2, 0, "root", with_request_hash(read("a"))).then_reads(["a v1"]);
     read_again.when_with_id(3, 9, "root", with_request_hash(put("a"))).then_refuses(MISSING);
 }
 
 #[test]
 fn reads_dry_runs_and_unauthenticated_callers_store_nothing() {
-    let outcome = given([at_final_answers_level(), granted("ana", "create", "*"), done(revoke("ana"))])
+    let outcome = given([granted("ana", "create", "*"), done(revoke("ana"))])
         .when("nobody", put("a"))
         .when("ana", put("a"))
         .when("root", read("a"))
@@ -160,12 +141,7 @@ fn reads_dry_runs_and_unauthenticated_callers_store_nothing() {
 
 #[test]
 fn the_refused_replay_of_an_applied_change_is_not_called_final() {
-    let applied = given([at_final_answers_level(), granted("ana", "policies", "*")]).when_with_id(
-        SAME_ID,
-        SAME_CONTENT,
-        "ana",
-        put_policy("p", vec![]),
-    );
+    let applied = given([granted("ana", "policies", "*")]).when_with_id(SAME_ID, SAME_CONTENT, "ana", put_policy("p", vec![]));
     let replay = applied.and(denied("ana", "policies", "*")).when_with_id(SAME_ID, SAME_CONTENT, "ana", put_policy("p", vec![]));
     assert!(replay.rejection().is_denial());
     assert_eq!(stored_answers(&replay.world.state), []);
@@ -173,7 +149,7 @@ fn the_refused_replay_of_an_applied_change_is_not_called_final() {
 
 #[test]
 fn a_refusal_expires_an_hour_after_its_first_attempt() {
-    given([at_final_answers_level()])
+    given([])
         .when_with_id(SAME_ID, SAME_CONTENT, "root", delete("a"))
         .and(added("a", 1))
         .and(later_ms(limits::RECEIPT_AGE_US_MAX / 1_000 - 10_000))
@@ -188,7 +164,7 @@ fn a_refusal_expires_an_hour_after_its_first_attempt() {
 fn a_flood_of_refusals_is_bounded_and_evicts_no_receipt() {
     let receipts = |state: &State| state.rows().filter(|row| matches!(row, StateRow::Receipt(_))).count();
     for (text_bytes, kept) in [(1, limits::RECEIPTS_MAX), (1024, limits::FINAL_ANSWERS_BYTES_MAX / 1024)] {
-        let refused = given([at_final_answers_level(), added("a", 1)])
+        let refused = given([added("a", 1)])
             .when("root", refused_by_node(Operation::SecretPut, Rejection::invalid("x".repeat(text_bytes))));
         let mut state = refused.world.state;
         let mut decision = refused.decision;

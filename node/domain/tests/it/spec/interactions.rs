@@ -122,7 +122,7 @@ fn a_check_of_the_rules_for_values_lists_nothing_of_a_sealed_environment() {
 fn a_violation_message_suggests_no_path_in_a_sealed_environment() {
     given([granted_in(STAGING, "ana", "read", "*"), added_in(STAGING, "a", 1), done(seal(STAGING))])
         .when("ana", read("a"))
-        .then_denies("ana has no business in production (a): this attempt is recorded as a violation");
+        .then_denies("ana has no access to production (a); the attempt was recorded as a violation");
 }
 
 /// Gives `who` a token with the policy `of-<who>` that is valid only in staging.
@@ -140,8 +140,7 @@ fn bound_to_staging(who: &'static str) -> Fact {
 #[test]
 fn a_token_bound_to_environments_reaches_no_other_one_whatever_its_policies_say() {
     let facts = || [granted("ana", "read list update create", "*"), added_in(STAGING, "a", 1), bound_to_staging("ana")];
-    let violation =
-        "ana has no business in production (a): this attempt is recorded as a violation: the one for staging is staging:a";
+    let violation = "ana has no access to production (a); the attempt was recorded as a violation. Did you mean staging:a?";
     let outcome = given(facts()).when("ana", read("a")).then_denies(violation);
     assert_eq!(alerts(&outcome.world), ["violation critical ana in production ×1"]);
     let in_staging = outcome.when("ana", read_in(STAGING, "a")).then_reads(["a v1"]);

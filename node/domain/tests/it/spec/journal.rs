@@ -103,18 +103,19 @@ fn audit_and_cluster_commands_accept_only_their_own_operations() {
     use node_domain::operation::Operation;
     const NOT_A_QUERY: &str = "is not a journal query";
     const NOT_A_CLUSTER_OPERATION: &str = "is not an operation of the cluster";
-    // Newer operations are recorded under an older name until all members support them.
-    for operation in Operation::ALL.iter().filter(|operation| operation.level() == 0) {
+    let queries = ["query", "tail", "export", "head", "seen", "totals", "access"];
+    let world = given([]);
+    for operation in Operation::ALL {
         let word = operation.word();
-        let audit_result = given([]).when("root", audit_as(*operation));
-        // A query for the readers of a secret has its own command, which names the secret.
-        match word.starts_with("audit.") && *operation != Operation::AuditReaders {
+        let audit_result = world.clone().when("root", audit_as(*operation));
+        // Readers, proofs and reports have their own commands.
+        match word.strip_prefix("audit.").is_some_and(|verb| queries.contains(&verb)) {
             true => drop(audit_result.then_records([&format!("{word} - x done")])),
             false => {
                 drop(audit_result.then_refuses(&format!("{word} {NOT_A_QUERY}")).then_records([&format!("{word} - x refused")]))
             }
         }
-        let cluster_result = given([]).when("root", cluster_as(*operation));
+        let cluster_result = world.clone().when("root", cluster_as(*operation));
         // The first record of a timeline cannot be requested.
         let first = [Operation::Found, Operation::ClusterRestored, Operation::ClusterRecovered].contains(operation);
         match word.starts_with("cluster.") && !first {

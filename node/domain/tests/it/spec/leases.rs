@@ -13,7 +13,6 @@ use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
 use node_domain::command::{SystemCommand, TokenSpec};
 use node_domain::guard::AlertKind;
 use node_domain::ids::{Accessor, ConnectionName, CredsRoleName, LeaseName, Stamp};
-use node_domain::operation::{ACL_LEVEL, LEASES_LEVEL};
 use node_domain::state::StateRow;
 use node_domain::{Command, Event, limits};
 use proto_record::codec::{self, Kind};
@@ -23,12 +22,8 @@ use world::HOME;
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Raises all members to the feature level of leases, then sends the command.
 pub(crate) fn ask(inner_command: LeasesCommand) -> Request {
-    Box::new(move |world| {
-        members::at_feature_level(LEASES_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Leases(inner_command)))
-    })
+    Box::new(move |_| Command::Area(Box::new(AreaCommand::Leases(inner_command))))
 }
 
 pub(crate) fn role_name() -> CredsRoleName {
@@ -177,21 +172,18 @@ fn reading_the_role_path_issues_credentials_that_are_journaled_before_the_user_i
 }
 
 #[test]
-fn long_names_and_alter_statements_wait_for_all_members() {
+fn a_role_may_have_a_long_name_and_set_a_default_but_not_rename_its_user() {
     let put = |name: &str, rights_of: &str| {
         let role =
             CredsRole { name: CredsRoleName::parse(name).unwrap(), rights_of: rights_of.into(), ..role(MINUTE_MS, MINUTE_MS) };
         ask(LeasesCommand::PutRole { environment: environment(HOME), role: Box::new(role) })
     };
     let alter_role_statement = |how: &str| format!("GRANT a TO \"{{{{name}}}}\"; ALTER ROLE \"{{{{name}}}}\" {how}");
-    let old = given([members::at_feature_level(ACL_LEVEL - 1)]);
-    let new = old.clone().and(members::at_feature_level(ACL_LEVEL));
+    let world = given([]);
     for (name, rights_of) in [("x".repeat(41), "reader".to_owned()), ("x".to_owned(), alter_role_statement("SET role = a"))] {
-        let refused = old.clone().when("root", put(&name, &rights_of)).rejection().to_string();
-        assert!(refused.contains("let every node run this release first"), "{refused}");
-        new.clone().when("root", put(&name, &rights_of)).then_is_done();
+        world.clone().when("root", put(&name, &rights_of)).then_is_done();
     }
-    let refused = new.when("root", put("x", &alter_role_statement("RENAME TO kept"))).rejection().to_string();
+    let refused = world.when("root", put("x", &alter_role_statement("RENAME TO kept"))).rejection().to_string();
     assert!(refused.contains("each statement must begin with GRANT"), "{refused}");
 }
 
@@ -207,7 +199,7 @@ fn creating_a_role_requires_governance_and_read_access_to_the_admin_secret() {
         name: ConnectionName::parse("orders-db").unwrap(),
     };
     let outcome = world.when("root", rotation::ask(gone));
-    outcome.then_refuses("connection orders-db is at in use by the role orders for credentials, not unused");
+    outcome.then_refuses("connection orders-db is in use by the role orders for credentials, but must be unused");
 }
 
 #[test]
@@ -257,7 +249,7 @@ fn credentials_last_as_long_as_their_role_allows_and_renewals_do_not_go_beyond_t
     assert_eq!(newest(&world).beginning.expires, begun.plus_ms(3 * MINUTE_MS));
     let name = newest(&world).name;
     let outcome = world.and(later_ms(3 * MINUTE_MS)).when("root", renew(0));
-    outcome.then_refuses(&format!("lease {name} is at being revoked, not active"));
+    outcome.then_refuses(&format!("lease {name} is being revoked, but must be active"));
 }
 
 #[test]
@@ -265,7 +257,7 @@ fn a_lease_expires_only_with_its_ttl_or_its_token() {
     let world = given([with_role(None), granted("ana", "read", "creds/*")]);
     let world = world.when("ana", ask(create())).when("nobody", confirm_created()).then_is_done();
     let name = newest(&world).name;
-    let outcome = world.when("nobody", expire()).then_refuses(&format!("lease {name} is at active, not over"));
+    let outcome = world.when("nobody", expire()).then_refuses(&format!("lease {name} is active, but must be over"));
     let late = outcome.world.clone().and(later_ms(MINUTE_MS)).when("nobody", expire()).then_is_done();
     assert_eq!(newest(&late).phase, Phase::Ending);
     let world = outcome.when("root", revoke("ana")).when("nobody", expire()).then_is_done();
@@ -297,7 +289,7 @@ fn an_unconfirmed_user_is_removed_only_after_the_creation_deadline() {
     assert_eq!(newest(&again).next_try, deadline, "a second revocation does not move the deadline");
     let name = newest(&world).name;
     let outcome = world.and(later_ms(limits::LEASE_CREATION_MS)).when("nobody", confirm_created());
-    let world = outcome.then_refuses(&format!("lease {name} is at being revoked, not still being created"));
+    let world = outcome.then_refuses(&format!("lease {name} is being revoked, but must be still being created"));
     let world = world.when("nobody", expire()).then_is_done();
     assert_eq!(removable_count(&world), 1);
 }
@@ -358,7 +350,7 @@ fn a_failed_user_removal_is_retried_and_then_needs_an_operator() {
     let name = newest(&world).name;
     let outcome = world
         .when("nobody", fail(0))
-        .then_refuses(&format!("lease {name} is at in another removal attempt, not in the one that failed"));
+        .then_refuses(&format!("lease {name} is in another removal attempt, but must be in the one that failed"));
     let world = outcome.when("root", revoke_those(LeaseSelector::One(name))).then_is_done();
     assert!(!newest(&world).is_irrevocable() && newest(&world).next_try <= world.state.stamp(), "it is tried again now");
 }

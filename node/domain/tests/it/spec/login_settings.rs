@@ -4,7 +4,6 @@ use super::vault_settings::{VAULT, set_custom_metadata};
 use super::*;
 use node_domain::Command;
 use node_domain::command::{Expectation, Selection, TransactChange, TransactItem};
-use node_domain::operation::NEWEST_LEVEL;
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
 use node_domain::secret::MetadataPatch;
 use std::sync::Arc;
@@ -14,9 +13,8 @@ const SETTINGS: [&str; 4] =
 const REFUSAL: &str = "use sys/auth/ or auth/ of the Vault API instead";
 
 /// Ada administers logins, and wrote the second version of the setting through its route.
-fn with_setting(secret_path: &'static str, level: u32) -> World {
+fn with_setting(secret_path: &'static str) -> World {
     let world = given([
-        members::at_feature_level(level),
         done(create_environment(VAULT)),
         granted("ada", "create read update metadata delete destroy identities policies", "*"),
         added_in(VAULT, "kv/other", 1),
@@ -95,7 +93,7 @@ fn secret_writes(secret_path: &'static str) -> Vec<Request> {
 #[test]
 fn only_root_can_change_a_login_setting_as_a_secret() {
     for at in SETTINGS {
-        let world = with_setting(at, NEWEST_LEVEL);
+        let world = with_setting(at);
         for write in secret_writes(at) {
             world.clone().when("ada", write).then_fails_with(REFUSAL);
         }
@@ -106,7 +104,7 @@ fn only_root_can_change_a_login_setting_as_a_secret() {
 #[test]
 fn changes_that_do_not_affect_logins_need_no_route() {
     let secret_path = "logins-elsewhere/ldap";
-    let world = with_setting(secret_path, NEWEST_LEVEL);
+    let world = with_setting(secret_path);
     for write in
         [edit(secret_path, described("the directory")), destroy_version(secret_path, 1), put_in(VAULT, "~directories/ldap")]
     {

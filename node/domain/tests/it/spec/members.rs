@@ -5,8 +5,9 @@
 use super::*;
 use crate::golden::assert_golden;
 use node_domain::command::SystemCommand;
-use node_domain::members::{Build, MembersEvent, MembersSystemCommand, NodeName, Placement, READ_NODE_IDS, READ_NODES_LEVEL};
-use node_domain::operation::{NEWEST_LEVEL, Operation, STANDBY_LEVEL};
+use node_domain::members::{Build, MembersEvent, MembersSystemCommand, NodeName, Placement, READ_NODE_IDS};
+use node_domain::migration::LEVEL_MIN;
+use node_domain::operation::{NEWEST_LEVEL, Operation};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
@@ -27,15 +28,6 @@ pub(crate) fn announce(node: u64, level: u32) -> Request {
     system_command(MembersSystemCommand::Announce { node, build: Build { level, version: "1.2.3".into() } })
 }
 
-/// Raises all members to this feature level.
-pub(crate) fn at_feature_level(level: u32) -> Fact {
-    Box::new(move |world| {
-        if world.state.members().level() < level {
-            world.establish_all([report_members(&[(1, "a", true)]), announce(1, level)]);
-        }
-    })
-}
-
 pub(crate) fn mark_standbys(nodes: &[u64], is_marked: bool) -> Request {
     system_command(MembersSystemCommand::MarkStandbys { nodes: nodes.to_vec(), is_marked })
 }
@@ -43,16 +35,14 @@ pub(crate) fn mark_standbys(nodes: &[u64], is_marked: bool) -> Request {
 /// `request` in a cluster whose node 2 is a standby.
 pub(crate) fn with_standby(request: Request) -> Request {
     Box::new(move |world| {
-        at_feature_level(STANDBY_LEVEL)(world);
         world.establish_all([report_members(&[(1, "a", true), (2, "b", false)]), mark_standbys(&[2], true)]);
         request(world)
     })
 }
 
 /// Asks for the automatic promotion of `node` in a cluster whose node 2 is a learner.
-pub(crate) fn auto_promote_at(level: u32, node: u64) -> Request {
+pub(crate) fn auto_promote(node: u64) -> Request {
     Box::new(move |world| {
-        at_feature_level(level)(world);
         world.establish_all([report_members(&[(1, "a", true), (2, "b", false)])]);
         system_command(MembersSystemCommand::AutoPromote { node })(world)
     })
@@ -90,13 +80,10 @@ fn the_number_of_a_node_that_left_is_never_used_again() {
 }
 
 #[test]
-fn read_nodes_wait_for_the_upgrade_are_limited_and_leave_nothing_in_the_state() {
+fn read_nodes_are_limited_and_leave_nothing_in_the_state() {
     let first = READ_NODE_IDS.start;
-    let refusal = "read nodes cannot join until every member runs this release: finish the upgrade first";
-    given([at_feature_level(READ_NODES_LEVEL - 1)]).when("root", add(first)).then_refuses(refusal);
-
     let members: Vec<_> = [(1, "a", true)].into_iter().chain((first..first + 32).map(|node| (node, "", false))).collect();
-    let world = given([at_feature_level(READ_NODES_LEVEL)]).when("root", add(first)).then_is_done();
+    let world = given([]).when("root", add(first)).then_is_done();
     let world = world.when("nobody", report_members(&members)).then_is_done();
     assert_eq!(world.state.members().next_id(), 2);
     assert!(!world.state.members().is_excluded(first));
@@ -108,29 +95,23 @@ fn read_nodes_wait_for_the_upgrade_are_limited_and_leave_nothing_in_the_state() 
 
 #[test]
 fn the_feature_level_rises_when_all_members_support_it_and_never_falls() {
-    let world = given([]).when("nobody", announce(1, 1)).then_is_done();
-    assert_eq!(world.state.members().level(), 0, "no members are known yet");
+    let world = given_at(LEVEL_MIN, []).when("nobody", announce(1, NEWEST_LEVEL)).then_is_done();
+    assert_eq!(world.state.members().level(), LEVEL_MIN, "no members are known yet");
     let world = world.when("nobody", report_members(&[(1, "a", true), (2, "b", false)])).then_is_done();
-    assert_eq!(world.state.members().level(), 0, "node 2 has not announced its level");
-    let outcome = world.when("nobody", announce(2, 1));
-    let world = outcome.then_records(["member.announced - node-2 done", "level.raised - features v1 done"]).then_is_done();
-    assert_eq!(world.state.members().level(), 1);
-    let world = world.when("nobody", announce(1, 2)).then_is_done();
-    assert_eq!(world.state.members().level(), 1, "a learner counts too");
-    let world = world
-        .when("nobody", report_members(&[(1, "a", true)]))
-        .then_records(["member.left - node-2 done", "level.raised - features v2 done"]);
-    let world = world.then_is_done();
-    assert_eq!(world.state.members().level(), 2, "the member with the lower level has left");
-    let outcome = world.when("nobody", announce(4, 1));
-    outcome.then_refuses("node 4 understands features up to level 1, the cluster uses 2");
+    assert_eq!(world.state.members().level(), LEVEL_MIN, "node 2 has not announced its level");
+    let world = world.when("nobody", announce(2, LEVEL_MIN)).then_is_done();
+    assert_eq!(world.state.members().level(), LEVEL_MIN, "a learner counts too");
+    let raised = format!("level.raised - features v{NEWEST_LEVEL} done");
+    world.clone().when("nobody", announce(2, NEWEST_LEVEL)).then_records(["member.announced - node-2 done", &raised]);
+    let outcome = world.when("nobody", report_members(&[(1, "a", true)])).then_records(["member.left - node-2 done", &raised]);
+    assert_eq!(outcome.world.state.members().level(), NEWEST_LEVEL, "the member with the lower level has left");
+    let refusal = format!("node 4 understands features up to level {LEVEL_MIN}, the cluster uses {NEWEST_LEVEL}");
+    outcome.when("nobody", announce(4, LEVEL_MIN)).then_refuses(&refusal);
 }
 
 #[test]
 fn a_marked_member_is_a_standby_while_it_has_no_vote() {
-    let world = given([at_feature_level(STANDBY_LEVEL)])
-        .when("nobody", report_members(&[(1, "a", true), (2, "b", false)]))
-        .then_is_done();
+    let world = given([]).when("nobody", report_members(&[(1, "a", true), (2, "b", false)])).then_is_done();
     let outcome = world.when("nobody", mark_standbys(&[1, 2], true));
     let world = outcome.then_records(["standby.marked - node-1 done", "standby.marked - node-2 done"]).then_is_done();
     assert_eq!(world.state.members().standbys().collect::<Vec<_>>(), [2]);
@@ -142,17 +123,16 @@ fn a_marked_member_is_a_standby_while_it_has_no_vote() {
 }
 
 #[test]
-fn standbys_need_their_feature_level_and_hold_back_the_next() {
-    assert!(given([at_feature_level(STANDBY_LEVEL - 1)]).when("nobody", mark_standbys(&[1], true)).answer.is_err());
-    let world = given([]).when("nobody", with_standby(announce(2, STANDBY_LEVEL))).then_is_done();
-    let world = world.when("nobody", announce(1, STANDBY_LEVEL + 1)).then_is_done();
-    assert_eq!(world.state.members().level(), STANDBY_LEVEL);
+fn a_standby_holds_back_the_next_feature_level() {
+    let world = given_at(LEVEL_MIN, []).when("nobody", with_standby(announce(2, LEVEL_MIN))).then_is_done();
+    let world = world.when("nobody", announce(1, NEWEST_LEVEL)).then_is_done();
+    assert_eq!(world.state.members().level(), LEVEL_MIN);
 }
 
 #[test]
 fn a_learner_awaits_its_vote_from_its_start_until_it_votes_leaves_or_becomes_a_standby() {
     for end in [report_members(&[(1, "a", true), (2, "b", true)]), report_members(&[(1, "a", true)]), mark_standbys(&[2], true)] {
-        let world = given([]).when("nobody", auto_promote_at(NEWEST_LEVEL, 2)).then_is_done();
+        let world = given([]).when("nobody", auto_promote(2)).then_is_done();
         assert_eq!(world.state.members().awaiting_vote().count(), 0);
         let world = world.when("nobody", announce(2, NEWEST_LEVEL)).then_is_done();
         assert_eq!(world.state.members().awaiting_vote().collect::<Vec<_>>(), [2]);
@@ -162,9 +142,9 @@ fn a_learner_awaits_its_vote_from_its_start_until_it_votes_leaves_or_becomes_a_s
 }
 
 #[test]
-fn automatic_promotion_needs_a_learner_and_an_upgraded_cluster() {
-    for (level, node) in [(STANDBY_LEVEL, 2), (NEWEST_LEVEL, 1), (NEWEST_LEVEL, 3)] {
-        assert!(given([]).when("nobody", auto_promote_at(level, node)).answer.is_err(), "node {node} at level {level}");
+fn automatic_promotion_needs_a_learner() {
+    for node in [1, 3] {
+        assert!(given([]).when("nobody", auto_promote(node)).answer.is_err(), "node {node}");
     }
 }
 
@@ -208,7 +188,6 @@ fn the_permission_of_read_nodes_only_joins_and_leaves() {
     use node_domain::operation::Operation as O;
     use node_domain::recovery::RecoveryCommand;
     let world = given([
-        at_feature_level(READ_NODES_LEVEL),
         granted("new", "cluster", "read-nodes"),
         granted("old", "cluster", "node-*"),
         granted("barred", "cluster", "read-nodes"),

@@ -72,7 +72,7 @@ mod writing;
 
 use capacity::{CapacityFixture, item};
 use words::*;
-use world::{World, given, uninitialized_world};
+use world::{World, given, given_at, initialize, uninitialized_world};
 
 /// The areas that keep the sample requests for their operations with their specification.
 const AREAS: &[matrix::AreaSampler] = &[

@@ -13,7 +13,7 @@ use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::ids::{PkiName, SerialNumber, Stamp};
 use node_domain::limits::{CERTIFICATE_MS_MAX, PKI_RETENTION_MS};
-use node_domain::operation::{ACL_LEVEL, Operation, PKI_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::state::StateRow;
 use node_domain::{Command, CommandReply, Event};
@@ -56,10 +56,9 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     Some((Sample::Asked(request), Vec::new()))
 }
 
-/// Raises all members to the PKI feature level, then sends the action to the certificate authority `web_authority`.
+/// Sends the action to the certificate authority `web_authority`.
 fn ask(action: ActionBuilder) -> Request {
     Box::new(|world| {
-        members::at_feature_level(PKI_LEVEL)(world);
         let ask = Box::new(action(world));
         let command = PkiCommand::Of { environment: environment(HOME), authority: name("web"), ask };
         Command::Area(Box::new(AreaCommand::Pki(command)))
@@ -67,10 +66,7 @@ fn ask(action: ActionBuilder) -> Request {
 }
 
 fn list() -> Request {
-    Box::new(|world| {
-        members::at_feature_level(PKI_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Pki(PkiCommand::List { environment: environment(HOME) })))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Pki(PkiCommand::List { environment: environment(HOME) }))))
 }
 
 pub(super) fn send_action(wanted: PkiAction) -> Request {
@@ -417,7 +413,6 @@ fn a_key_is_renamed_unless_that_evades_a_denial() {
     let rename = |key: &str, name: &str| send_action(PkiAction::RenameKey { key: key.to_owned(), name: name.to_owned() });
     let permissions = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "destroy", "pki/web/key/prod*")];
     let mut world = permissions.into_iter().fold(given([done(root())]), World::and);
-    members::at_feature_level(ACL_LEVEL)(&mut world);
     let sealed = web_authority(&world).key("key").unwrap().sealed.clone();
     world = world.when("eve", rename("key", "spare")).then_is_done();
     let denial = "eve may not destroy pki/web/key/prod in production: policy of-eve denies pki/web/key/prod*";

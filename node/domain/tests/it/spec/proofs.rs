@@ -46,10 +46,7 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
 }
 
 fn proofs_sample(command: ProofsCommand) -> Sample {
-    Sample::Asked(Box::new(|world| {
-        members::at_feature_level(Operation::AuditProve.level())(world);
-        Command::Area(Box::new(AreaCommand::Proofs(command)))
-    }))
+    Sample::Asked(Box::new(|_| Command::Area(Box::new(AreaCommand::Proofs(command)))))
 }
 
 /// Nodes 1 to 3 vote, and node 4 is a learner.
@@ -57,7 +54,7 @@ fn cluster() -> Fact {
     Box::new(|world| {
         done(members::report_members(&[(1, "a", true), (2, "b", true), (3, "c", true), (4, "d", false)]))(world);
         for node in 1..=4 {
-            let build = Build { level: Operation::CheckpointWitnessed.level(), version: "1".into() };
+            let build = Build { level: node_domain::operation::NEWEST_LEVEL, version: "1".into() };
             done(Box::new(move |_| {
                 Command::System(Box::new(SystemCommand::Members(MembersSystemCommand::Announce { node, build })))
             }))(world);

@@ -113,17 +113,13 @@ fn a_watch_of_named_secrets_needs_read_on_each_and_list_only_on_its_folder() {
         let paths = Vec::from(names.map(path));
         Box::new(move |_| Command::WatchPaths { environment, paths, prefix: prefix.map(str::to_owned) })
     };
-    given([
-        members::at_feature_level(node_domain::operation::FOLDERS_LEVEL),
-        granted("ana", "read", "db/*"),
-        granted("ana", "list", "web/*"),
-    ])
-    .when("ana", named(["db/a", "web/a"], None))
-    .then_denies("ana may not read web/a in production: no rule allows it")
-    .when("ana", named(["db/a", "db/b"], Some("db/")))
-    .then_denies("ana may not list db/ in production: no rule allows it")
-    .when("ana", named(["db/a", "db/b"], Some("web/")))
-    .then_records(["secret.watch production db/a done", "secret.watch production web/ done"]);
+    given([granted("ana", "read", "db/*"), granted("ana", "list", "web/*")])
+        .when("ana", named(["db/a", "web/a"], None))
+        .then_denies("ana may not read web/a in production: no rule allows it")
+        .when("ana", named(["db/a", "db/b"], Some("db/")))
+        .then_denies("ana may not list db/ in production: no rule allows it")
+        .when("ana", named(["db/a", "db/b"], Some("web/")))
+        .then_records(["secret.watch production db/a done", "secret.watch production web/ done"]);
 }
 
 #[test]

@@ -1,12 +1,14 @@
-//! Typed reasons: what callers get, what is recorded, and what members of 0.5.0 get instead.
+//! Typed reasons: what callers get, what is recorded, and what members of the previous release get instead.
 
 use super::world::{Asked, STAGING};
 use super::*;
 use crate::golden::{assert_golden, hex};
 use node_domain::ids::Revision;
-use node_domain::rejection::{Access, REASONS_LEVEL};
+use node_domain::migration::LEVEL_MIN;
+use node_domain::operation::Operation;
+use node_domain::rejection::Access;
 use node_domain::testing::audit_text;
-use node_domain::{Event, ObjectKind, Reason, Rejection, RejectionKind};
+use node_domain::{Command, Event, ObjectKind, Reason, Rejection, RejectionKind};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::Leaf;
 
@@ -36,23 +38,11 @@ fn examples() -> Vec<Reason> {
         .collect()
 }
 
-fn in_released_format(reason: &Reason) -> Rejection {
-    let mut rejection = Rejection::from(reason.clone());
-    rejection.adapt_to_level(REASONS_LEVEL - 1);
-    rejection
-}
-
-/// The number of reasons that `REASONS_LEVEL` has.
-fn first_reasons() -> usize {
-    Reason::CODES.iter().position(|code| *code == "upstream-failed").unwrap() + 1
-}
+/// The number of reasons that the previous release has.
+const PREVIOUS_REASONS: usize = 39;
 
 fn recorded_text(outcome: &Asked) -> String {
     Leaf::decode(&outcome.decision.leaf(0, Revision(1), &[0; 16], 1)).unwrap().reason.to_owned()
-}
-
-fn world_with_staging_reader(level: u32) -> World {
-    given([members::at_feature_level(level), granted_in(STAGING, "ana", "read", "*")])
 }
 
 #[test]
@@ -76,35 +66,61 @@ fn every_reason_is_rebuilt_from_its_code_and_fields() {
 }
 
 #[test]
-fn a_reason_survives_the_form_that_older_members_understand() {
-    // These are never rejections of the domain, so no member sends or records them.
-    let outside = [
-        "login-overload",
-        "unauthenticated-overload",
-        "unauthenticated-too-large",
-        "partial-transfer",
-        "repeated-share",
-        "external-system",
-        "no-backup-location",
-        "root-key-pending",
-        "proxy-busy",
-        "upstream-failed",
-        // Only a cluster with reasons has proxies.
-        "proxy-rule",
-        "proxy-rate-limit",
-        "proxy-paused",
+fn the_refusals_of_old_records_keep_their_reasons() {
+    let denied = |why: &str| Rejection::denied(access(), format!("{why}; the rate limit"));
+    let conflict = |path: &str, found: &str, expected: &str| Rejection::Conflict {
+        path: path.into(),
+        found: found.into(),
+        expected: expected.into(),
+    };
+    let unreadable = |state: &str, hint: &str| Rejection::NotReadable {
+        path: "db/a".into(),
+        version: 5,
+        state: state.into(),
+        hint: hint.into(),
+    };
+    let sealed = |hint: &str| Rejection::Sealed { what: "environment production".into(), hint: hint.into() };
+    let throttled = |what: &str| Rejection::Throttled { what: what.into(), retry_ms: 250 };
+    let stored = [
+        Rejection::NotFound { what: "change request".into(), name: "7".into() },
+        Rejection::Exists { what: "change request".into(), name: "7".into() },
+        denied("no rule allows it"),
+        denied("environment production does not exist"),
+        denied("the principal is suspended"),
+        denied("the limit on distinct secrets is reached"),
+        denied("the detection rule canary protects it, unless an administrator silences that rule"),
+        denied(""),
+        Rejection::Violation {
+            principal: "ana".into(),
+            subject: "promotion 7".into(),
+            environment: "production".into(),
+            hint: ": the one for staging is staging:promotion 7".into(),
+        },
+        conflict("db/a", "v3", "v2"),
+        conflict("policy deploy", "v3", "v2"),
+        conflict("promotion 9", "1 of 4 approvals; the rate limit", "approved"),
+        conflict("change request 9", "1 of 4 approvals; the rate limit", "approved"),
+        conflict("db/a", "pulled from store aws by route in", "changed in that store"),
+        conflict("db/a", "in the folder of pull route in", "created in store aws"),
+        conflict("environment production", "in use by secrets (a, b)", "unused"),
+        unreadable("expired since 1797608577750 ms", ": put a new version"),
+        unreadable("deleted", ": undelete it, or name another version"),
+        unreadable("destroyed", ": its value is permanently deleted"),
+        unreadable("stale", ": store aws last confirmed it 90 s ago, which is longer than its route allows"),
+        sealed(": run holdfast env unseal production"),
+        sealed(": it was sealed; the rate limit"),
+        throttled("; the rate limit"),
+        throttled("this node is checking too many passwords at once"),
+        Rejection::invalid("a token needs 1 to 256 policies, or a role"),
+        Rejection::Limit("the requested values exceed 65536 bytes in total: request fewer at once".into()),
     ];
-    let at_version_zero = [(0, 2), (3, 0)].map(|(found, expected)| Reason::SecretVersion { path: "a".into(), found, expected });
-    for reason in examples().into_iter().take(first_reasons()).chain(at_version_zero) {
-        let old = in_released_format(&reason);
-        assert!(!matches!(old, Rejection::Reason(_)), "{reason:?}");
-        assert!(old.to_string().ends_with(&reason.to_string()), "{old}");
-        if !outside.contains(&reason.code()) {
-            assert_eq!(old.to_string(), reason.to_string());
-            assert_eq!(old.reason().as_ref(), Some(&reason));
-            assert_eq!(old.kind(), reason.kind());
-            assert_eq!(old.retry_ms(), Rejection::from(reason).retry_ms());
-        }
+    let absent = [(0, 2), (3, 0)].map(|(found, expected)| Reason::SecretVersion { path: "a".into(), found, expected });
+    let absent = [conflict("a", "absent", "v2"), conflict("a", "v3", "absent")].into_iter().zip(absent);
+    // They are in the order of the table. No old record has one of its later reasons.
+    for (old, reason) in stored.into_iter().zip(examples()).chain(absent) {
+        assert_eq!(old.reason().as_ref(), Some(&reason));
+        assert_eq!((old.to_string(), old.kind()), (reason.to_string(), reason.kind()));
+        assert_eq!(old.retry_ms(), Rejection::from(reason).retry_ms());
     }
 }
 
@@ -116,7 +132,7 @@ fn a_reason_is_recorded_only_once_every_member_can_decode_it() {
             rejection.adapt_to_level(level);
             matches!(rejection, Rejection::Reason(_))
         };
-        assert_eq!(is_kept_at(REASONS_LEVEL), position < first_reasons(), "{reason:?}");
+        assert_eq!(is_kept_at(LEVEL_MIN), position < PREVIOUS_REASONS, "{reason:?}");
         assert!(is_kept_at(node_domain::operation::NEWEST_LEVEL), "{reason:?}");
     }
 }
@@ -143,7 +159,7 @@ fn a_denial_keeps_its_reason_when_it_is_explained_or_renamed() {
 
 #[test]
 fn a_new_record_has_the_code_and_the_message_that_the_caller_got() {
-    let outcome = world_with_staging_reader(REASONS_LEVEL).when("ana", read("db/a"));
+    let outcome = given([granted_in(STAGING, "ana", "read", "*")]).when("ana", read("db/a"));
     let message = "ana has no access to production (db/a); the attempt was recorded as a violation";
     assert_eq!(outcome.rejection().to_string(), message);
     assert_eq!(recorded_text(&outcome), message);
@@ -153,24 +169,21 @@ fn a_new_record_has_the_code_and_the_message_that_the_caller_got() {
 }
 
 #[test]
-fn with_an_older_member_the_reply_and_the_record_are_those_of_its_release() {
-    let outcome = world_with_staging_reader(REASONS_LEVEL - 1).when("ana", read("db/a"));
-    assert!(matches!(outcome.rejection(), Rejection::Violation { .. }));
-    assert_eq!(outcome.rejection().code(), "no-access");
-    assert_eq!(recorded_text(&outcome), "ana has no business in production (db/a): this attempt is recorded as a violation");
+fn with_a_member_of_the_previous_release_a_new_reason_is_only_its_message() {
+    let reason = Reason::DroppedFields { path: "a".into() };
+    let (environment, subject, rejection) = ("production".into(), "a".into(), reason.clone().into());
+    let refused = Command::Malformed { operation: Operation::SecretPut, environment, subject, rejection };
+    let outcome = given_at(LEVEL_MIN, []).when("root", Box::new(|_| refused)).then_refuses(&reason.to_string());
+    assert_eq!(outcome.rejection(), Rejection::invalid(reason.to_string()));
 }
 
 #[test]
-fn the_items_of_a_batch_follow_the_level_too() {
-    for level in [REASONS_LEVEL - 1, REASONS_LEVEL] {
-        let world = given([members::at_feature_level(level), granted("ana", "read", "app/*")]);
-        let outcome = world.when("ana", read_many(vec![("db/a", None)]));
-        let Ok(node_domain::CommandReply::Readable(items)) = &outcome.answer else { panic!("{:?}", outcome.answer) };
-        assert_eq!(matches!(items[0], Err(Rejection::Reason(_))), level == REASONS_LEVEL);
-        let Event::Refused { rejection, .. } = &outcome.decision.events[0] else { panic!("not recorded") };
-        assert_eq!(matches!(rejection, Rejection::Recorded(_)), level == REASONS_LEVEL);
-        assert_eq!(rejection.code(), "no-rule");
-    }
+fn the_items_of_a_batch_have_reasons_too() {
+    let outcome = given([granted("ana", "read", "app/*")]).when("ana", read_many(vec![("db/a", None)]));
+    let Ok(node_domain::CommandReply::Readable(items)) = &outcome.answer else { panic!("{:?}", outcome.answer) };
+    assert!(matches!(items[0], Err(Rejection::Reason(_))));
+    let Event::Refused { rejection: Rejection::Recorded(recorded), .. } = &outcome.decision.events[0] else { panic!("no code") };
+    assert_eq!(recorded.code, "no-rule");
 }
 
 #[test]

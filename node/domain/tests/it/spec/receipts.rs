@@ -153,10 +153,9 @@ fn the_request_id_of_another_principal_is_refused() {
 
 #[test]
 fn another_token_of_the_same_name_cannot_use_a_receipt_to_confirm_a_guessed_value() {
-    use super::members::{announce, report_members};
-    let before = given([granted("ana", "create", "*")]).when_with_id(1, 1, "ana", put("a")).then_writes(1);
-    let upgraded = before.when("nobody", report_members(&[(1, "a", true)])).when("nobody", announce(1, 2));
-    assert_eq!(upgraded.world.state.members().level(), 2);
+    let world = given([granted("ana", "create", "*")]);
+    let decided = world.clone().when_with_id(1, 1, "ana", put("a")).decision;
+    let upgraded = world.applied(&node_domain::Decision { fingerprint: 1, ..decided });
     // A request from before receipts were bound to tokens still gets its cached response.
     let outcome = upgraded.when_with_id(1, 1, "ana", put("a")).then_writes(1).when_with_id(2, 1, "ana", put("b")).then_writes(1);
     let revision = outcome.world.state.revision().0;
@@ -165,16 +164,6 @@ fn another_token_of_the_same_name_cannot_use_a_receipt_to_confirm_a_guessed_valu
     other
         .when_with_id(2, 1, "ana", put("b"))
         .then_refuses(&format!("this request id was used for another request, at record {revision}"));
-}
-
-#[test]
-fn a_refusal_is_not_remembered_while_a_member_of_an_earlier_release_remains() {
-    given([members::at_feature_level(node_domain::operation::MAINTENANCE_LEVEL)])
-        .when_with_id(1, 1, "root", patch("a"))
-        .then_refuses("secret a does not exist")
-        .and(added("a", 1))
-        .when_with_id(1, 1, "root", patch("a"))
-        .then_writes(2);
 }
 
 #[test]

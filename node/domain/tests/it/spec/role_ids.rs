@@ -9,12 +9,7 @@ const ENTRY: &str = "role-ids/chosen-4711";
 
 #[test]
 fn a_role_id_is_masked_in_the_record_of_a_denial_a_violation_and_a_write() {
-    [node_domain::operation::ROLE_IDS_LEVEL, node_domain::rejection::REASONS_LEVEL].into_iter().for_each(assert_masked_at);
-}
-
-fn assert_masked_at(level: u32) {
     let world = given([
-        members::at_feature_level(level),
         done(create_environment(VAULT)),
         granted_in(VAULT, "dev", "create update read", "*"),
         granted("outsider", "read", "app/*"),

@@ -163,7 +163,7 @@ fn the_holder_of_a_role_may_read_and_grant_it() {
     .when("root", create_token_with("bob", &[], &["none"]))
     .then_refuses("role none does not exist")
     .when("root", create_token_with("bob", &[], &[]))
-    .then_refuses("a token needs 1 to 256 policies, or a role");
+    .then_refuses("at least one policy or role is required, and at most 256 policies are allowed");
 }
 
 #[test]

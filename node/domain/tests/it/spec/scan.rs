@@ -39,10 +39,7 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
 }
 
 fn ask(command: ScanCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(Operation::ScanExport.level())(world);
-        Command::Area(Box::new(AreaCommand::Scan(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Scan(command))))
 }
 
 pub(super) fn export(prefix: &str) -> Request {
@@ -137,7 +134,7 @@ fn one_folder_cannot_take_all_consents() {
         let command = ScanCommand::Consent(consent(scope));
         Box::new(|_| Command::Area(Box::new(AreaCommand::Scan(command))))
     };
-    let world = given([members::at_feature_level(Operation::ScanConsent.level())]).without_invariant_checks();
+    let world = given([]).without_invariant_checks();
     let world = (0..8000).fold(world, |world, number| world.when_unchecked("root", give_consent(&format!("ana/{number}/"))));
     let world = world.when("root", give_consent("ana/more/")).then_fails_with("the folder ana/ has 8000 scan consents already");
     world.when("root", give_consent("bob/")).then_is_done();

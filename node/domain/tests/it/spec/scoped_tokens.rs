@@ -5,7 +5,6 @@ use node_domain::Command;
 use node_domain::command::TokenSpec;
 use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
 use node_domain::ids::Accessor;
-use node_domain::operation::SCOPED_TOKENS_LEVEL;
 use node_domain::policy::{Capability, TokenScope};
 use proptest::collection::vec;
 use proptest::proptest;
@@ -33,18 +32,13 @@ fn create_lookalike() -> Request {
     })
 }
 
-fn team(level: u32) -> World {
-    given([
-        members::at_feature_level(level),
-        granted("ana", "read list create update delete tokens identities", "*"),
-        added("shop/a", 1),
-        added("shop-eu/a", 1),
-    ])
+fn team() -> World {
+    given([granted("ana", "read list create update delete tokens identities", "*"), added("shop/a", 1), added("shop-eu/a", 1)])
 }
 
 #[test]
 fn a_read_only_token_reads_in_its_folders_in_its_parents_name_and_changes_nothing() {
-    team(SCOPED_TOKENS_LEVEL)
+    team()
         .when("ana", create_scoped("read-only shop/", |_| {}))
         .when("tool", read("shop/a"))
         .then_reads(["shop/a v1"])
@@ -59,12 +53,11 @@ fn a_read_only_token_reads_in_its_folders_in_its_parents_name_and_changes_nothin
 
 #[test]
 fn a_use_only_token_has_use_on_its_proxies_and_nothing_else() {
-    let world =
-        given([members::at_feature_level(SCOPED_TOKENS_LEVEL), granted("ana", "read list use tokens", "*"), added("a", 1)])
-            .when("ana", create_scoped("use-only vendor", |_| {}))
-            .when("tool", read("a"))
-            .then_denies("ana may not perform secret.read in production: the token is use-only and limited to vendor")
-            .world;
+    let world = given([granted("ana", "read list use tokens", "*"), added("a", 1)])
+        .when("ana", create_scoped("use-only vendor", |_| {}))
+        .when("tool", read("a"))
+        .then_denies("ana may not perform secret.read in production: the token is use-only and limited to vendor")
+        .world;
     let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
     let could = |capability, path| world.state.token_could(token, capability, Some(&environment("production")), path);
     assert!(could(Capability::Use, "proxy/vendor"));
@@ -74,7 +67,7 @@ fn a_use_only_token_has_use_on_its_proxies_and_nothing_else() {
 
 #[test]
 fn a_scoped_token_loses_what_its_parent_loses() {
-    team(SCOPED_TOKENS_LEVEL)
+    team()
         .when("ana", create_scoped("read-only", |_| {}))
         .and(denied("ana", "read", "shop/*"))
         .when("tool", read("shop/a"))
@@ -83,7 +76,7 @@ fn a_scoped_token_loses_what_its_parent_loses() {
 
 #[test]
 fn a_scoped_token_is_a_child_in_the_callers_name_without_policies() {
-    team(SCOPED_TOKENS_LEVEL)
+    team()
         .when("ana", create_scoped("names-only", |spec| spec.principal = principal("ben")))
         .then_refuses("a read-only, names-only or use-only token has your own name, ana")
         .when("ana", create_scoped("names-only", |spec| spec.policies = vec![policy("root")]))
@@ -97,21 +90,13 @@ fn a_scoped_token_is_a_child_in_the_callers_name_without_policies() {
 }
 
 #[test]
-fn no_scoped_token_is_created_while_a_member_would_not_enforce_its_scope() {
-    let rejection = team(SCOPED_TOKENS_LEVEL - 1).when("ana", create_scoped("read-only", |_| {})).rejection();
-    assert!(rejection.to_string().contains("let every node run this release first"), "{rejection}");
-}
-
-#[test]
-fn metadata_that_looks_like_a_scope_gives_a_token_nothing_at_any_feature_level() {
-    for level in [SCOPED_TOKENS_LEVEL - 1, SCOPED_TOKENS_LEVEL] {
-        let world = team(level).and(done(put_policy("default", vec![rule("list", "other")])));
-        let world = world.when("root", create_lookalike()).then_is_done();
-        let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
-        assert!(token.policies.is_empty() && token.terms.parent.is_some());
-        assert_eq!(world.state.token_scope(token), None);
-        assert!(world.when("tool", read("shop/a")).rejection().is_denial());
-    }
+fn metadata_that_looks_like_a_scope_gives_a_token_nothing() {
+    let world = team().and(done(put_policy("default", vec![rule("list", "other")])));
+    let world = world.when("root", create_lookalike()).then_is_done();
+    let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
+    assert!(token.policies.is_empty() && token.terms.parent.is_some());
+    assert_eq!(world.state.token_scope(token), None);
+    assert!(world.when("tool", read("shop/a")).rejection().is_denial());
 }
 
 #[test]
@@ -120,7 +105,7 @@ fn only_its_own_scoped_child_keeps_a_token_from_being_revoked_alone() {
         Box::new(|world| Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor: world.accessor("ana") })))
     };
     let world = || {
-        let mut world = team(SCOPED_TOKENS_LEVEL);
+        let mut world = team();
         world.token_for("ana", "job", vec![policy("of-ana")], 0);
         world
     };
@@ -131,7 +116,7 @@ fn only_its_own_scoped_child_keeps_a_token_from_being_revoked_alone() {
 
 #[test]
 fn the_scoped_token_of_an_administrator_is_not_administrative() {
-    let world = team(SCOPED_TOKENS_LEVEL).when("ana", create_scoped("read-only", |_| {})).then_is_done();
+    let world = team().when("ana", create_scoped("read-only", |_| {})).then_is_done();
     let is_administrative = |who| world.state.is_administrative(world.state.token_by_accessor(&world.accessor(who)).unwrap());
     assert_eq!([is_administrative("ana"), is_administrative("tool")], [true, false]);
 }

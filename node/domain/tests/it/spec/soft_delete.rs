@@ -80,7 +80,7 @@ fn a_destroyed_version_cannot_be_recovered() {
         .when("root", delete("a"))
         .then_refuses("a is at v1 (destroyed), not live")
         .when("root", destroy("a"))
-        .then_refuses("a is at destroyed, not a version with a value")
+        .then_refuses("a is destroyed, but must be a version with a value")
         .then_records(["secret.destroy production a refused"]);
 }
 

@@ -12,7 +12,6 @@ use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::identity::LoginCommand;
 use node_domain::ids::{Accessor, Stamp};
-use node_domain::operation::SSH_LEVEL;
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::state::StateRow;
 use node_domain::{Command, Event};
@@ -27,7 +26,6 @@ const PASSWORD: [u8; 32] = [7; 32];
 
 pub(crate) fn ask(inner_command: impl FnOnce(&mut World) -> SshCommand + 'static) -> Request {
     Box::new(|world| {
-        members::at_feature_level(SSH_LEVEL)(world);
         let command = inner_command(world);
         Command::Area(Box::new(AreaCommand::Ssh(command)))
     })
@@ -134,8 +132,7 @@ fn password_for(user: &'static str, address: &'static str, hash: [u8; 32]) -> Re
 
 /// A host verifies a one-time password that a user has entered there.
 pub(crate) fn log_in(hash: [u8; 32]) -> Request {
-    Box::new(move |world| {
-        members::at_feature_level(SSH_LEVEL)(world);
+    Box::new(move |_| {
         let environment = environment(HOME);
         let folder = String::new();
         Command::Login(Box::new(LoginCommand::SshPassword { environment, folder, hash }))

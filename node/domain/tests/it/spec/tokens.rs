@@ -3,7 +3,6 @@
 use super::*;
 use node_domain::command::TokenSpec;
 use node_domain::ids::Accessor;
-use node_domain::operation::ENTITIES_LEVEL;
 use node_domain::state::StateRow;
 use node_domain::token::Token;
 use node_domain::{Command, Context, Event, decide, limits};
@@ -20,7 +19,7 @@ fn a_token_is_created_for_a_principal_with_existing_policies() {
         .then_refuses("policy writers does not exist")
         .then_records(["token.create - bob refused"])
         .when("root", create_token("bob", &[]))
-        .then_refuses("a token needs 1 to 256 policies, or a role");
+        .then_refuses("at least one policy or role is required, and at most 256 policies are allowed");
 }
 
 #[test]
@@ -31,7 +30,7 @@ fn a_token_has_at_most_256_policies() {
     };
     given([])
         .when("root", create_with_policy_count(limits::TOKEN_POLICIES_MAX + 1))
-        .then_refuses("a token needs 1 to 256 policies, or a role")
+        .then_refuses("at least one policy or role is required, and at most 256 policies are allowed")
         .when("root", create_with_policy_count(limits::TOKEN_POLICIES_MAX))
         .then_is_done();
 }
@@ -58,7 +57,7 @@ fn creating_tokens_needs_the_capability_on_the_principal() {
 
 #[test]
 fn permission_on_token_create_allows_tokens_only_in_the_callers_own_name() {
-    given([members::at_feature_level(ENTITIES_LEVEL), granted_in("vault", "ana", "tokens", "token/create")])
+    given([granted_in("vault", "ana", "tokens", "token/create")])
         .when("ana", create_token("ana", &["of-ana"]))
         .then_records(["token.create - ana done"])
         .by("ana")

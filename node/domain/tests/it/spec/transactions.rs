@@ -36,7 +36,7 @@ fn a_transaction_does_nothing_when_one_item_is_refused() {
         .then_refuses("b is at v1, not v7")
         .then_records(["secret.transact production a refused"])
         .when("root", transact(vec![putting("a", None), checking("b", Some(Absent))]))
-        .then_refuses("b is at v1, not absent")
+        .then_refuses("b already exists (version 1)")
         .when("root", transact(vec![putting("a", None), deleting("none")]))
         .then_refuses("secret none does not exist")
         .and(done(delete("b")))

@@ -9,7 +9,7 @@ use node_domain::areas::transit::{
 use node_domain::areas::{AreaCommand, AreaEvent, AreaRow, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::ids::Stamp;
-use node_domain::operation::{ENTITIES_LEVEL, Operation, TRANSIT_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::state::StateRow;
 use node_domain::{Command, Event};
@@ -19,10 +19,8 @@ use world::HOME;
 
 type CommandBuilder = Box<dyn FnOnce(&mut World) -> TransitCommand>;
 
-/// Raises the cluster to the feature level of transit keys before the command.
 pub(crate) fn ask(inner_command: impl FnOnce(&mut World) -> TransitCommand + 'static) -> Request {
     Box::new(|world| {
-        members::at_feature_level(TRANSIT_LEVEL)(world);
         let command = inner_command(world);
         Command::Area(Box::new(AreaCommand::Transit(command)))
     })
@@ -243,7 +241,7 @@ fn an_imported_key_accepts_imported_versions_and_its_missing_private_half() {
             is_public,
         })
     };
-    let world = given([members::at_feature_level(ENTITIES_LEVEL)]).when("root", import).then_is_done();
+    let world = given([]).when("root", import).then_is_done();
     let own = "the key was imported without allow_rotation: import its next version instead of rotating it";
     let outcome = world.when("root", ask(rotate(2))).then_refuses(own).when("root", next(1, false));
     let world = outcome.then_is_done().when("root", next(2, true)).then_is_done();

@@ -8,7 +8,7 @@ use node_domain::Command;
 use node_domain::command::Selection;
 use node_domain::identity::{LoginCommand, LoginFailure};
 use node_domain::ids::IdentityName;
-use node_domain::operation::{Operation, RECOVERY_LEVEL};
+use node_domain::operation::Operation;
 
 const ENTRIES: [(&str, &str); 9] = [
     ("mount", "mounts/a"),
@@ -24,20 +24,20 @@ const ENTRIES: [(&str, &str); 9] = [
 
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let (world, request) = if operation == Operation::LoginLdap {
-        (at_level(RECOVERY_LEVEL), failed_login())
+        (with_vault(), failed_login())
     } else {
         let (kind, verb) = operation.word().split_once('.').filter(|_| operation.is_vault_setting())?;
         let (_, at) = ENTRIES.into_iter().find(|(known, _)| *known == kind)?;
         (
-            at_level(RECOVERY_LEVEL).and(added_in(VAULT, at, 1)),
+            with_vault().and(added_in(VAULT, at, 1)),
             if verb == "put" { set_custom_metadata(at, [("description", "x")]) } else { remove(at) },
         )
     };
     Some((Sample::SideEffectOf(Box::new(world), request), Vec::new()))
 }
 
-fn at_level(level: u32) -> World {
-    given([members::at_feature_level(level), done(create_environment(VAULT))])
+fn with_vault() -> World {
+    given([done(create_environment(VAULT))])
 }
 
 fn remove(secret_path: &'static str) -> Request {
@@ -57,15 +57,13 @@ fn failed_login() -> Request {
 }
 
 #[test]
-fn a_setting_gets_its_own_record_once_every_node_can_read_it() {
-    for level in [RECOVERY_LEVEL - 1, RECOVERY_LEVEL] {
-        let lines = at_level(level).when("root", put_in(VAULT, "token-roles/ci")).lines();
-        assert_eq!(lines.contains(&"token-role.put - ci done".to_owned()), level == RECOVERY_LEVEL, "{lines:?}");
-    }
+fn a_setting_gets_its_own_record() {
+    let lines = with_vault().when("root", put_in(VAULT, "token-roles/ci")).lines();
+    assert!(lines.contains(&"token-role.put - ci done".to_owned()), "{lines:?}");
 }
 
 #[test]
 fn a_secret_with_the_path_of_a_setting_is_no_setting_in_another_environment() {
-    let lines = at_level(RECOVERY_LEVEL).when("root", put("token-roles/ci")).lines();
+    let lines = with_vault().when("root", put("token-roles/ci")).lines();
     assert!(lines[0].ends_with("done") && !lines.iter().any(|line| line.starts_with("token-role.")), "{lines:?}");
 }

@@ -209,7 +209,7 @@ fn an_environment_cannot_be_created_if_a_mount_would_capture_its_vault_writes() 
 
 #[test]
 fn the_secret_mount_maps_to_production_or_to_the_only_environment() {
-    let bootstrap: Request = Box::new(|_| Command::Found(Box::new(bootstrap_spec(["live"], [0; 32]))));
+    let bootstrap = initialize(bootstrap_spec(["live"], [0; 32]));
     let world = uninitialized_world().when("root", bootstrap).then_is_done().and(done(create_environment(VAULT)));
     let default_name = |world: &World| world.state.default_environment().map(|bootstrap| bootstrap.metadata.name.to_string());
     assert_eq!(default_name(&world).as_deref(), Some("live"));

@@ -9,6 +9,8 @@ use crate::rebase::ComparedHead;
 use node_domain::command::{BootstrapSpec, TokenSpec};
 use node_domain::identity::IdentityEvent;
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, SecretPath, Stamp, TokenHash};
+use node_domain::migration::start_at_level;
+use node_domain::operation::NEWEST_LEVEL;
 use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::{Payload, SealRef, Sealed};
 use node_domain::secret::Secret;
@@ -43,10 +45,22 @@ pub(crate) struct World {
 
 /// An initialized cluster with `production`, `staging`, a `root` token, and these facts.
 pub(crate) fn given<const N: usize>(facts: [Fact; N]) -> World {
-    let bootstrap = bootstrap_spec([HOME, STAGING], [0; 32]);
-    let mut world = uninitialized_world().when("root", Box::new(|_| Command::Found(Box::new(bootstrap)))).then_is_done();
+    given_at(NEWEST_LEVEL, facts)
+}
+
+/// Like [`given`], at an earlier feature level. Requests are decided as usual, but their records have the effects that they have in
+/// a log of that level.
+pub(crate) fn given_at<const N: usize>(level: u32, facts: [Fact; N]) -> World {
+    let founding = Box::new(bootstrap_spec([HOME, STAGING], [0; 32]));
+    let mut world =
+        uninitialized_world().when("root", Box::new(move |_| Command::FoundAtLevel { founding, level })).then_is_done();
     facts.into_iter().for_each(|fact| fact(&mut world));
     world
+}
+
+/// Initializes a cluster at the current feature level.
+pub(crate) fn initialize(spec: BootstrapSpec) -> Request {
+    Box::new(|_| Command::FoundAtLevel { founding: Box::new(spec), level: NEWEST_LEVEL })
 }
 
 /// A cluster that has not been initialized yet.
@@ -164,9 +178,21 @@ impl World {
             source: "1/127.0.0.1".into(),
             events,
         };
-        self.state.apply(&decision).expect("the records apply to the state");
+        self.applied(&decision)
+    }
+
+    /// Applies a decision as it is, such as one that an earlier release has stored.
+    pub(crate) fn applied(mut self, decision: &Decision) -> World {
+        self.state.apply(decision).expect("the records apply to the state");
         self.head = ComparedHead::new(self.state.clone());
         self
+    }
+
+    /// Migrates a world of [`given_at`] to the current feature level.
+    pub(crate) fn migrated(self) -> World {
+        let events = start_at_level(&self.state, NEWEST_LEVEL);
+        assert!(!events.is_empty(), "the world is at the current level already");
+        self.recorded(events)
     }
 
     /// Decides the command, applies the decision to the replica, and checks the invariants.
@@ -379,7 +405,7 @@ impl Asked {
         self.then_denies("the token is missing, unknown, expired or revoked")
     }
 
-    /// What the audit record of the refusal says. Below `REASONS_LEVEL` that is the wording of 0.5.0.
+    /// What the audit record of the refusal says.
     #[track_caller]
     fn recorded_reason(&self) -> String {
         let Event::Refused { rejection, .. } = &self.decision.events[0] else { panic!("it should be refused") };
@@ -441,7 +467,7 @@ impl Asked {
         let Ok(CommandReply::Readable(items)) = &self.answer else { panic!("nothing can be read: {:?}", self.answer) };
         let seen = items.iter().map(|item| match item {
             Ok(readable) => self.world.plaintext(&readable.version.seal).to_owned(),
-            Err(rejection) => audit_text(rejection),
+            Err(rejection) => rejection.to_string(),
         });
         assert_eq!(seen.collect::<Vec<_>>(), expected);
         let first = self.world.state.revision().0 + 1 - self.decision.events.len() as u64;

@@ -1,7 +1,6 @@
 //! Permissions that a write needs besides `update`: a write cannot change metadata or destroy versions without them.
 
 use super::*;
-use node_domain::members::PRUNE_GRACE_LEVEL;
 use node_domain::secret::{MetadataPatch, SecretType};
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
@@ -9,11 +8,6 @@ const HOUR_MS: u64 = 60 * 60 * 1000;
 /// Ana may read and write values, but may not change metadata or destroy versions.
 fn ana_may_write() -> Fact {
     granted("ana", "update create read list", "*")
-}
-
-/// Raises the cluster to the feature level at which recently used versions are protected from pruning.
-fn prune_grace_enabled() -> Fact {
-    members::at_feature_level(PRUNE_GRACE_LEVEL)
 }
 
 fn version_numbers(world: &World, secret_path: &str) -> Vec<u64> {
@@ -179,7 +173,7 @@ fn moving_a_secret_with_a_weaker_token_cannot_gain_permission_to_destroy_it() {
 
 /// `a` has been in use for a day, and then `who` overwrites it `puts` times.
 fn after_overwrites(who: &'static str, puts: u64) -> World {
-    let mut world = given([prune_grace_enabled(), added("a", 1), ana_may_write(), later_ms(24 * HOUR_MS)]);
+    let mut world = given([added("a", 1), ana_may_write(), later_ms(24 * HOUR_MS)]);
     for _ in 0..puts {
         world = world.when_unchecked(who, put("a"));
     }
@@ -201,7 +195,7 @@ fn a_burst_of_writes_prunes_no_recently_used_version_unless_the_writer_may_destr
 #[test]
 fn a_burst_of_writes_does_not_prune_the_last_version_of_another_writer() {
     // Root has just replaced a password; ana writes over it.
-    let mut world = given([prune_grace_enabled(), added("a", 1), ana_may_write(), later_ms(24 * HOUR_MS), added("a", 2)]);
+    let mut world = given([added("a", 1), ana_may_write(), later_ms(24 * HOUR_MS), added("a", 2)]);
     for _ in 0..300 {
         world = world.when_unchecked("ana", put("a"));
     }
@@ -235,7 +229,7 @@ fn a_version_is_pruned_normally_after_its_grace_period() {
 
 #[test]
 fn recently_current_versions_are_retained_even_at_the_highest_version_limit() {
-    let mut world = given([prune_grace_enabled(), done(put_about("a", max_versions(100))), ana_may_write()]);
+    let mut world = given([done(put_about("a", max_versions(100))), ana_may_write()]);
     for _ in 0..80 {
         world = world.and(later_ms(HOUR_MS)).when_unchecked("ana", put("a"));
     }
@@ -247,15 +241,6 @@ fn recently_current_versions_are_retained_even_at_the_highest_version_limit() {
     // Those of the last three days, and the newest of the others.
     assert!((10..=80).all(|number| kept.contains(&number)), "{kept:?}");
     assert_eq!(kept.last(), Some(&231));
-}
-
-#[test]
-fn pruning_has_no_grace_period_below_its_feature_level() {
-    let mut world = given([added("a", 1), ana_may_write(), later_ms(24 * HOUR_MS)]);
-    for _ in 0..10 {
-        world = world.when_unchecked("ana", put("a"));
-    }
-    assert_eq!(version_numbers(&world, "a"), (2..=11).collect::<Vec<_>>());
 }
 
 #[test]

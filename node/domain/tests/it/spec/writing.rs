@@ -30,16 +30,18 @@ fn a_conditional_write_fails_when_the_version_has_changed() {
 
 #[test]
 fn a_conditional_write_treats_a_missing_secret_as_version_zero() {
-    given([]).when("root", put_if("db/password", 3)).then_refuses("db/password is at absent, not v3");
+    given([]).when("root", put_if("db/password", 3)).then_refuses("db/password does not exist, but version 3 was expected");
     given([]).when("root", put_if("db/password", 0)).then_writes(1);
-    given([added("db/password", 1)]).when("root", put_if("db/password", 0)).then_refuses("db/password is at v1, not absent");
+    given([added("db/password", 1)])
+        .when("root", put_if("db/password", 0))
+        .then_refuses("db/password already exists (version 1)");
 }
 
 #[test]
 fn put_if_absent_fails_on_a_live_secret_and_succeeds_on_a_deleted_one() {
     given([added("db/password", 1)])
         .when("root", put_if_absent("db/password"))
-        .then_refuses("db/password is at v1, not absent")
+        .then_refuses("db/password already exists (version 1)")
         .and(done(delete("db/password")))
         .when("root", put_if_absent("db/password"))
         .then_writes(2);
@@ -159,7 +161,7 @@ fn a_version_is_readable_until_it_expires() {
     world.now.0 = end.0 - 1_000;
     world
         .when("root", read("a"))
-        .then_refuses(&format!("a v1 is expired since {} ms: put a new version", end.as_ms()))
+        .then_refuses(&format!("a v1 expired at {}: put a new version", proto_reason::format_time(end.as_ms())))
         .then_records(["secret.read production a refused"])
         .when("root", put("a"))
         .then_writes(2)
@@ -192,12 +194,11 @@ fn a_rotation_due_date_does_not_become_an_expiry_when_a_ttl_is_set_later() {
 
 #[test]
 fn a_ttl_equal_to_the_period_of_the_type_expires_only_later_versions() {
-    use node_domain::operation::LIFECYCLE_LEVEL;
     for (kind, period_ms) in SecretType::ALL.into_iter().filter_map(|kind| Some((kind, kind.validity_ms()?))) {
         for set_ttl in [set_metadata, put_about] {
-            // Older members apply the same records, so below the level the state must be theirs.
-            for (level, is_readable) in [(LIFECYCLE_LEVEL, true), (LIFECYCLE_LEVEL - 1, false)] {
-                let world = given([members::at_feature_level(level), done(put_about("a", of_type(kind)))]);
+            // In a log of level 12 or below, the same records expire the existing versions too.
+            for (level, is_readable) in [(node_domain::operation::NEWEST_LEVEL, true), (12, false)] {
+                let world = given_at(level, [done(put_about("a", of_type(kind)))]);
                 let world = world.and(done(set_ttl("a", valid_for_ms(period_ms)))).and(done(put("a")));
                 let outcome = world.and(later_ms(period_ms + DAY_MS)).when("root", read_version("a", 1));
                 assert_eq!(outcome.answer.is_ok(), is_readable, "{kind:?} at level {level}");

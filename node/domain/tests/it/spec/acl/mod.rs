@@ -14,7 +14,7 @@ use super::*;
 use crate::golden::assert_golden;
 use node_domain::areas::acl::{AclCommand, AclEvent};
 use node_domain::areas::{AreaCommand, AreaEvent, AreaRow};
-use node_domain::operation::{ACL_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::Rule;
 use node_domain::policy::acl::{AclCapability, AclPolicy, AclRequest, AclRule, Constraints, ParameterValue, Scope};
 use node_domain::state::StateRow;
@@ -39,10 +39,7 @@ fn acl_policy(name: &str, lines: Lines<'_>) -> AclPolicy {
 }
 
 fn acl_request(command: AclCommand) -> Request {
-    Box::new(move |world| {
-        members::at_feature_level(ACL_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Acl(command)))
-    })
+    Box::new(move |_| Command::Area(Box::new(AreaCommand::Acl(command))))
 }
 
 fn put_acl(policy: AclPolicy) -> Request {
@@ -86,13 +83,6 @@ fn writing_a_vault_policy_is_recorded_and_native_rules_replace_it() {
     for change in [put_policy("app", Vec::new()), delete_policy("app")] {
         assert!(world.clone().when("root", change).then_is_done().state.areas().acl.get("app").is_none());
     }
-}
-
-#[test]
-fn a_vault_policy_requires_its_feature_level() {
-    let put = AclCommand::Put { policy: Arc::new(acl_policy("app", &[])), summary: Vec::new() };
-    let world = given([members::at_feature_level(ACL_LEVEL - 1)]);
-    world.when("root", Box::new(|_| Command::Area(Box::new(AreaCommand::Acl(put))))).then_fails_with("feature level 7, not 8");
 }
 
 #[test]

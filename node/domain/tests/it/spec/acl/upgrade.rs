@@ -21,7 +21,7 @@ fn legacy_policy(name: &'static str, rules: &[(&str, &str)]) -> Fact {
 }
 
 fn before_upgrade<const N: usize>(facts: [Fact; N]) -> World {
-    facts.into_iter().fold(given([done(create_environment("vault")), members::at_feature_level(ACL_LEVEL)]), World::and)
+    facts.into_iter().fold(given([done(create_environment("vault"))]), World::and)
 }
 
 fn confirm(policy: AclPolicy, version: u64) -> Request {

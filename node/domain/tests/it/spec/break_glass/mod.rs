@@ -27,7 +27,7 @@ use node_domain::identity::{
     Grants, IdentityCommand, LoginCommand, PasswordChange, PasswordHash, PasswordLogin, SecondFactor, UserSpec, WrapSpec,
 };
 use node_domain::ids::{IdentityName, TokenHash};
-use node_domain::operation::{CONTROLS_LEVEL, NEWEST_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::{Command, limits};
 
 const MINUTE_MS: u64 = 60_000;
@@ -91,12 +91,7 @@ pub(super) fn by(who: &'static str, request: Request) -> Fact {
 
 /// The users, logged in. `ana` also administers users.
 pub(super) fn people() -> Fact {
-    people_at(NEWEST_LEVEL)
-}
-
-fn people_at(level: u32) -> Fact {
     Box::new(move |world| {
-        members::at_feature_level(level)(world);
         world.establish_all([
             put_policy("basic", vec![rule("read", "public/*")]),
             put_policy("user-admin", vec![rule("identities", "*")]),

@@ -74,8 +74,3 @@ fn a_retry_shows_nothing_to_a_caller_who_has_lost_the_permission() {
     let world = active().and(granted("gus", "governance", "*")).when_with_id(1, 1, "gus", end()).then_is_done();
     world.and(denied("gus", "governance", "*")).when_with_id(1, 1, "gus", end()).then_fails_with("does not exist");
 }
-
-#[test]
-fn break_glass_requires_its_feature_level() {
-    given([]).when("root", put_profile(profile())).then_fails_with("let every node run this release first");
-}

@@ -69,7 +69,6 @@ impl Flow {
 /// `creator` has created the requester and the approvers. `hal` administers users.
 fn team_of(creator: &'static str) -> World {
     let world = given([
-        members::at_feature_level(NEWEST_LEVEL),
         added("live", 1),
         added_in("staging", "new", 1),
         done(put_policy("staff", vec![rule("read update promote approve tokens identities", "*")])),
@@ -175,9 +174,15 @@ fn only_the_reset_of_an_approver_raises_an_alert() {
 
 #[test]
 fn a_reset_that_was_recorded_before_the_upgrade_still_applies() {
-    let world = given([people_at(CONTROLS_LEVEL - 1), done(put_profile(profile())), by("ana", set_password("dan"))]);
-    assert!(world.state.areas().credentials.history(&principal("dan")).is_none());
-    let world = world.and(members::at_feature_level(CONTROLS_LEVEL)).and(by("ana", request())).and(logged_in("dan"));
+    let reset = node_domain::areas::break_glass::BreakGlassEvent::PasswordReset {
+        subject: node_domain::areas::break_glass::profile_path("db"),
+        profile: name("db"),
+        approver: principal("dan"),
+        by: vec![principal("ana")],
+    };
+    let world =
+        with_profile(profile()).recorded(vec![node_domain::Event::Area(node_domain::areas::AreaEvent::BreakGlass(reset))]);
+    let world = world.and(by("ana", request())).and(logged_in("dan"));
     let world = world.when("dan", approve()).then_fails_with("ana reset the credentials of dan");
     world.and(done(set_password("dan"))).and(logged_in("dan")).when("dan", approve()).then_is_done();
 }

@@ -53,10 +53,7 @@ pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Ve
         O::BreakGlassRoot => {
             Sample::Itself(after([], keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })))
         }
-        O::BreakGlassPasswordReset => {
-            let world = given([people_at(CONTROLS_LEVEL - 1), done(put_profile(profile()))]);
-            Sample::SideEffectOf(Box::new(world.without_invariant_checks()), set_password("ben"))
-        }
+        O::BreakGlassPasswordReset => Sample::Offline,
         O::UserCredentials => {
             Sample::SideEffectOf(Box::new(with_profile(profile()).without_invariant_checks()), set_password("ben"))
         }

@@ -1,7 +1,6 @@
 //! Which requests their last approval applies, and with whose login. `ops/cli/e2e/test_auto_apply.py` tests the write itself.
 
 use super::*;
-use node_domain::areas::changes::AUTO_APPLY_LEVEL;
 use node_domain::decide::AutoApply;
 
 pub(super) fn automatic_rule(folder: &str) -> ChangeRule {
@@ -9,12 +8,7 @@ pub(super) fn automatic_rule(folder: &str) -> ChangeRule {
 }
 
 pub(super) fn automatic() -> World {
-    given([
-        members::at_feature_level(AUTO_APPLY_LEVEL),
-        added("pay/key", 1),
-        writer_and_approvers(),
-        done(enable_auto_apply("pay/")),
-    ])
+    given([added("pay/key", 1), writer_and_approvers(), done(enable_auto_apply("pay/"))])
 }
 
 fn enable_auto_apply(folder: &str) -> Request {
@@ -56,8 +50,7 @@ fn every_rule_that_covers_a_request_must_have_the_option() {
 
 #[test]
 fn turning_the_option_on_needs_approval_and_does_not_affect_earlier_requests() {
-    let world =
-        world_with_protected_folder(1).and(members::at_feature_level(AUTO_APPLY_LEVEL)).and(by("paul", propose_put("pay/key")));
+    let world = world_with_protected_folder(1).and(by("paul", propose_put("pay/key")));
     let earlier = newest(&world).clone();
     let world = world.when("paul", enable_auto_apply("pay/")).then_fails_with("weakening the rule");
     let world = world.and(by("paul", propose_rule(Some(automatic_rule("pay/"))))).and(by("bea", approve()));
@@ -73,9 +66,4 @@ fn the_option_exempts_nobody() {
     for who in ["paul", "auto-apply"] {
         world.clone().when(who, put("pay/key")).then_fails_with("requires approval");
     }
-}
-
-#[test]
-fn the_option_is_refused_while_a_member_could_not_decode_it() {
-    given([members::at_feature_level(AUTO_APPLY_LEVEL - 1)]).when("root", enable_auto_apply("pay/")).then_fails_with("level");
 }

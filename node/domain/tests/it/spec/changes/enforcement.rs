@@ -120,7 +120,7 @@ fn a_generated_value_is_not_rotated_without_a_schedule() {
     generator.kind = Some(GeneratorKind::Password);
     let set =
         RotationCommand::SetGenerator { environment: environment.clone(), path: secret_path.clone(), version: 1, generator };
-    let world = given([members::at_feature_level(MAINTENANCE_LEVEL), added("pay/key", 1), done(rotation::ask(set))]);
+    let world = given([added("pay/key", 1), done(rotation::ask(set))]);
     let now = RotationCommand::Now { environment, paths: vec![secret_path], reason: String::new(), is_emergency: false };
     world.and(done(protect("pay/", 1, &[]))).when("root", rotation::ask(now)).then_fails_with(REFUSED);
 }

@@ -1,12 +1,11 @@
 //! Who may read a request that only the audit log still has. `ops/cli/e2e/test_auto_apply.py` tests how it is rebuilt.
 
 use super::*;
-use node_domain::areas::changes::EVICTED_REQUESTS_LEVEL;
 use node_domain::ids::Stamp;
 
 /// A world, and a request that its state does not contain.
 fn with_evicted_request() -> (World, ChangeRequest) {
-    let mut world = world_with_protected_folder(1).and(members::at_feature_level(EVICTED_REQUESTS_LEVEL));
+    let mut world = world_with_protected_folder(1);
     world.rule("aud", None, "audit", "*", false);
     world.rule("eve", Some(HOME), "read list approve", "other/*", false);
     let request = newest(&world.clone().and(by("paul", propose_put("pay/key")))).clone();

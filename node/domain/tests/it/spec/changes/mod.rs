@@ -18,7 +18,7 @@ use node_domain::areas::changes::{
 use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::limits;
-use node_domain::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::sealed::Sealed;
 use node_domain::secret::MetadataPatch;
 use world::HOME;
@@ -110,10 +110,7 @@ fn under_a_grant() -> World {
 }
 
 fn ask(command: ChangesCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(MAINTENANCE_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Changes(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Changes(command))))
 }
 
 fn folder_rule(folder: &str, approvals: u32, exceptions: &[&str]) -> ChangeRule {
@@ -154,10 +151,7 @@ pub(super) fn approve() -> Request {
 }
 
 fn reveal() -> Request {
-    Box::new(|world| {
-        members::at_feature_level(APPROVALS_LEVEL)(world);
-        on_newest(|id| ChangesCommand::Reveal { id })(world)
-    })
+    on_newest(|id| ChangesCommand::Reveal { id })
 }
 
 fn reject() -> Request {

@@ -114,8 +114,6 @@ fn a_value_revealed_to_an_approver_is_tracked_as_known_to_them_once_applied() {
 #[test]
 fn promote_is_enough_to_propose_a_value_but_not_to_apply_it() {
     let world = world_with_protected_folder(1).and(granted("dina", "list promote approve", "pay/*"));
-    let world = world.when("dina", propose_put("pay/key")).then_fails_with("may not write");
-    let world = world.and(members::at_feature_level(APPROVALS_LEVEL));
     let world = world.when("dina", propose_put("other/key")).then_fails_with("may not write");
     let world = world.when("bea", propose_put("pay/key")).then_fails_with("may not write");
     let world = world.and(by("dina", propose_put("pay/key"))).when("paul", apply()).then_fails_with("0 of 1 approvals");

@@ -165,15 +165,13 @@ fn a_full_outbox_evicts_delivered_alerts_first_then_the_oldest_and_counts_the_lo
 
 #[test]
 fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
-    use node_domain::operation::{EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
-    let at_level = crate::spec::members::at_feature_level;
     let incomplete_until = |world: &World| world.state.guard().outbox.incomplete_until();
     let note = |world: World| world.when_unchecked("root", test_alert(Severity::Note));
     let flood = |world: World| (0..=limits::ALERTS_MAX).fold(world, |world, _| note(world));
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Node, severity: Severity::Warning, subject: "a".into(), text: "b".into() };
 
-    let world = given([at_level(EVIDENCE_LEVEL)]).when("nobody", system_command(raise)).then_is_done();
+    let world = given([]).when("nobody", system_command(raise)).then_is_done();
     let alert = newest_alert(&world).id;
     let raised = newest_alert(&world).last;
     let world = flood(world);
@@ -181,10 +179,11 @@ fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
     let world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert }));
     assert_eq!(incomplete_until(&note(world).when("root", test_alert(Severity::Note)).then_is_done()), Some(raised));
 
-    let earlier = flood(given([at_level(MAINTENANCE_LEVEL)]));
+    // Up to level 14, the state did not record what it dropped.
+    let earlier = flood(given_at(14, []));
     let unknown_until = Some(newest_alert(&earlier).first);
     assert_eq!(incomplete_until(&earlier), unknown_until);
-    assert_eq!(incomplete_until(&note(note(earlier.and(at_level(EVIDENCE_LEVEL))))), unknown_until);
+    assert_eq!(incomplete_until(&note(note(earlier.migrated()))), unknown_until);
 }
 
 #[test]
@@ -284,7 +283,6 @@ fn put_sink_for_kinds(name: &'static str, kind: SinkKind, kinds: &[AlertKind]) -
 #[test]
 fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
     let world = given([
-        crate::spec::members::at_feature_level(node_domain::operation::SINK_ROUTING_LEVEL),
         done(sink("all", Severity::Note)),
         done(put_sink_for_kinds("security", SinkKind::Slack, &[AlertKind::Violation])),
         done(put_sink_for_kinds("tests", SinkKind::PagerDuty, &[AlertKind::Test, AlertKind::Seal, AlertKind::Test])),
@@ -302,26 +300,12 @@ fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
 
 #[test]
 fn a_test_alert_reaches_routed_sinks_too() {
-    let level = crate::spec::members::at_feature_level(node_domain::operation::SINK_ROUTING_LEVEL);
-    let world = given([level, done(put_sink_for_kinds("security", SinkKind::Slack, &[AlertKind::Violation]))]);
+    let world = given([done(put_sink_for_kinds("security", SinkKind::Slack, &[AlertKind::Violation]))]);
     assert_eq!(pending_sinks(&world.when("root", test_alert(Severity::Note)).then_is_done()), ["security"]);
 }
 
-#[test]
-fn new_sinks_and_routing_wait_until_every_node_can_read_them() {
-    for request in [
-        put_sink_for_kinds("a", SinkKind::Slack, &[]),
-        put_sink_for_kinds("a", SinkKind::PagerDuty, &[]),
-        put_sink_for_kinds("a", SinkKind::Log, &[AlertKind::Seal]),
-    ] {
-        let rejection = given([]).when("root", request).rejection().to_string();
-        assert!(rejection.contains("feature level"), "{rejection}");
-    }
-}
-
 fn with_sinks() -> World {
-    let level = crate::spec::members::at_feature_level(node_domain::operation::MAINTENANCE_LEVEL);
-    given([level, done(sink("chat", Severity::Warning)), done(sink("pager", Severity::Critical))])
+    given([done(sink("chat", Severity::Warning)), done(sink("pager", Severity::Critical))])
 }
 
 fn with_alert_raised(world: World, severity: Severity) -> World {
@@ -395,20 +379,21 @@ fn a_persons_import_into_a_forbidden_environment_is_a_warning_and_minutes_of_wri
 }
 
 #[test]
-fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
-    use node_domain::operation::APPROVALS_LEVEL;
+fn a_sink_that_names_violations_gets_their_notes_except_in_old_logs() {
     let put_named_sink = |name: &'static str, least| {
         let sink =
             SinkSpec { name: sink_name(name), kind: SinkKind::Log, place: String::new(), sealed: wrapped_key("sink"), least };
         done(guard(GuardCommand::PutRoutedSink { sink, kinds: vec![AlertKind::Violation] }))
     };
-    for (level, expected) in [(APPROVALS_LEVEL - 1, ""), (APPROVALS_LEVEL, "security")] {
-        let world = given([
-            crate::spec::members::at_feature_level(level),
-            done(sink("chat", Severity::Warning)),
-            put_named_sink("pager", Severity::Critical),
-            put_named_sink("security", Severity::Warning),
-        ]);
+    for (level, expected) in [(16, ""), (node_domain::operation::NEWEST_LEVEL, "security")] {
+        let world = given_at(
+            level,
+            [
+                done(sink("chat", Severity::Warning)),
+                put_named_sink("pager", Severity::Critical),
+                put_named_sink("security", Severity::Warning),
+            ],
+        );
         let raise = GuardSystemCommand::Raise {
             kind: AlertKind::Violation,
             severity: Severity::Note,

@@ -15,7 +15,7 @@ fn world_with_approved_plan() -> (World, u64) {
 }
 
 fn lapsed_approval_message(id: u64, who: &str) -> String {
-    format!("promotion {id} is at 0 of 1 approvals ({who} approved it but no longer has permission to), not approved")
+    format!("promotion {id} is not approved yet: it has 0 of 1 approvals ({who} approved it but no longer has permission to)")
 }
 
 #[test]
@@ -105,7 +105,7 @@ fn an_approver_cannot_approve_again_with_a_token_created_under_another_name() {
     let world = world.when("zoe", approve(id)).then_is_done().and(done(revoke("zoe")));
     let world = world.when("bob", approve(id)).then_is_done().and(create_zoe());
     let expected =
-        format!("promotion {id} is at 1 of 2 approvals (bob approved it but no longer has permission to), not approved");
+        format!("promotion {id} is not approved yet: it has 1 of 2 approvals (bob approved it but no longer has permission to)");
     world.when("ana", apply(id)).then_refuses(&expected);
 }
 

@@ -9,7 +9,6 @@ use node_domain::areas::AreaCommand;
 use node_domain::areas::changes::{Change, ChangeItem, ChangesCommand, PreparedItem, ReviewedState, Step};
 use node_domain::guard::{Difference, DifferenceKind, Reuse, ValueRule};
 use node_domain::ids::Revision;
-use node_domain::operation::COMPARISONS_LEVEL;
 use node_domain::policy::AccessContext;
 use node_domain::sealed::Sealed;
 use node_domain::secret::fingerprints::{Fingerprints, Origin, ValueKind};
@@ -23,13 +22,12 @@ const SECRET: u8 = 1;
 const OTHER: u8 = 2;
 
 pub(in crate::spec) fn sample() -> Sample {
-    Sample::SideEffectOf(Box::new(world_with_two_copies(COMPARISONS_LEVEL)), plan(&[("app/db", "app/db")]))
+    Sample::SideEffectOf(Box::new(world_with_two_copies()), plan(&[("app/db", "app/db")]))
 }
 
 /// Both environments have `app/db`. Ana may read only staging, and otto both. Promotions need no approval.
-fn world_with_two_copies(level: u32) -> World {
+fn world_with_two_copies() -> World {
     given([
-        members::at_feature_level(level),
         done(require_approvals(0)),
         granted_in(STAGING, "ana", "promote read create update", "*"),
         granted_in(HOME, "ana", "promote update", "*"),
@@ -101,7 +99,7 @@ fn plans() -> [(&'static str, Request, bool); 6] {
 
 #[test]
 fn a_plan_is_a_read_only_if_its_diff_can_confirm_the_value() {
-    let world = world_with_two_copies(COMPARISONS_LEVEL);
+    let world = world_with_two_copies();
     for (who, request, confirms) in plans() {
         let operation = if confirms { "secret.read" } else { "secret.compare" };
         assert_eq!(
@@ -114,8 +112,7 @@ fn a_plan_is_a_read_only_if_its_diff_can_confirm_the_value() {
 
 #[test]
 fn applying_a_promotion_and_planning_it_again_are_not_reads() {
-    let outcome =
-        world_with_two_copies(COMPARISONS_LEVEL).when("ana", plan_showing(DifferenceKind::Changed)).when("ana", apply_value(9));
+    let outcome = world_with_two_copies().when("ana", plan_showing(DifferenceKind::Changed)).when("ana", apply_value(9));
     assert_eq!(read_and_compare_records(&outcome), ["secret.compare staging app/db v1 done"]);
     let again = outcome.when("ana", plan_showing(DifferenceKind::Same));
     assert_eq!(read_and_compare_records(&again), ["secret.compare production app/db v2 done"]);
@@ -124,7 +121,7 @@ fn applying_a_promotion_and_planning_it_again_are_not_reads() {
 
 #[test]
 fn planning_over_a_canary_raises_no_alert() {
-    let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(protection::add_canary("app/db")));
+    let world = world_with_two_copies().and(done(protection::add_canary("app/db")));
     let triggers_canary = |who, kind| {
         let world = world.clone().when(who, plan_showing(kind)).then_is_done();
         world.state.guard().outbox.alerts().any(|alert| alert.kind == AlertKind::Canary)
@@ -134,20 +131,22 @@ fn planning_over_a_canary_raises_no_alert() {
 }
 
 #[test]
-fn the_promotions_of_older_members_are_recognized_in_their_records() {
+fn promotions_that_old_logs_record_as_reads_are_recognized() {
     let recognized = |outcome: &Asked| {
-        assert!(
-            matches!(&read_and_compare_records(outcome)[..], [line] if line.starts_with("secret.read")),
-            "older members can decode it"
-        );
+        assert_eq!(read_and_compare_records(outcome).len(), 1);
+        let mut stored = outcome.decision.clone();
+        for event in &mut stored.events {
+            if let Event::SecretCompared { environment, path, secret, version, .. } = event.clone() {
+                *event = Event::SecretRead { environment, path, secret, version };
+            }
+        }
         let count = outcome.decision.events.len();
         let first = outcome.world.state.revision().0 + 1 - count as u64;
         let mut reads = PromotionReads::default();
-        let leaves = (0..count)
-            .map(|index| outcome.decision.leaf(index, Revision(first + index as u64), outcome.world.state.cluster(), 1));
+        let leaves = (0..count).map(|index| stored.leaf(index, Revision(first + index as u64), outcome.world.state.cluster(), 1));
         leaves.filter_map(|leaf| reads.push(&Leaf::decode(&leaf).unwrap())).count()
     };
-    let world = world_with_two_copies(COMPARISONS_LEVEL - 1);
+    let world = world_with_two_copies();
     for (who, request, confirms) in plans() {
         assert_eq!(recognized(&world.clone().when(who, request)), usize::from(!confirms), "{who}");
     }
@@ -171,7 +170,7 @@ fn a_proposal_is_a_read_only_if_its_diff_can_confirm_the_value() {
             Command::Area(Box::new(AreaCommand::Changes(ChangesCommand::Propose { change, reason: String::new(), prepared })))
         })
     };
-    let world = world_with_two_copies(COMPARISONS_LEVEL);
+    let world = world_with_two_copies();
     for (request, operation) in [
         (propose("app/db", Step::Put(MetadataPatch::default()), DifferenceKind::Changed), "secret.compare"),
         (propose("app/db", Step::Put(MetadataPatch::default()), DifferenceKind::Same), "secret.read"),
@@ -189,7 +188,7 @@ fn an_inspection_is_a_read_only_if_the_rule_can_match_one_value() {
     for (rule, operation) in
         [(ValueRule { length_min: 3, ..rules::rule("strong") }, "secret.compare"), (regex_rule("strong"), "secret.read")]
     {
-        let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(put_rule(rule)));
+        let world = world_with_two_copies().and(done(put_rule(rule)));
         for broken in [None, Some("strong")] {
             assert_eq!(
                 read_and_compare_records(&world.clone().when("otto", rollback_checked(broken))),
@@ -201,8 +200,7 @@ fn an_inspection_is_a_read_only_if_the_rule_can_match_one_value() {
 
 #[test]
 fn a_refusal_of_reuse_is_a_read_of_the_value_that_it_confirms() {
-    let world =
-        world_with_two_copies(COMPARISONS_LEVEL).and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
+    let world = world_with_two_copies().and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
     assert_eq!(
         read_and_compare_records(&world.clone().when("ana", write(STAGING, "guess", SECRET))),
         ["secret.read production app/db v1 done"]
@@ -212,7 +210,7 @@ fn a_refusal_of_reuse_is_a_read_of_the_value_that_it_confirms() {
 
 #[test]
 fn reuse_is_reported_only_to_a_caller_who_may_read_both_secrets() {
-    let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", SECRET)));
+    let world = world_with_two_copies().and(done(write(STAGING, "guess", SECRET)));
     let guess = world.secret_in(STAGING, "guess").unwrap();
     let is_reported = |who| {
         let access = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
@@ -228,7 +226,7 @@ fn a_check_for_reuse_counts_what_it_could_not_compare_whatever_the_values_are() 
             let access = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
             world.state.count_unchecked_for_reuse(Some(&access), Some(&environment(STAGING)))
         };
-        let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", guess)));
+        let world = world_with_two_copies().and(done(write(STAGING, "guess", guess)));
         assert_eq!(unchecked(&world, "ana"), 0, "no rule restricts reuse");
         let world = world.and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
         assert_eq!(["ana", "otto"].map(|who| unchecked(&world, who)), [2, 0]);
@@ -238,7 +236,7 @@ fn a_check_for_reuse_counts_what_it_could_not_compare_whatever_the_values_are() 
 #[test]
 fn a_hidden_secret_takes_no_place_among_those_that_a_date_is_inherited_from() {
     let hidden = (0..8).map(|number| done(write(HOME, format!("copy/{number}").leak(), SECRET)));
-    let world = hidden.fold(world_with_two_copies(COMPARISONS_LEVEL), World::and);
+    let world = hidden.fold(world_with_two_copies(), World::and);
     for guess in [SECRET, OTHER] {
         let world = world.clone().when("ana", write(STAGING, "first", guess)).when("ana", write(STAGING, "second", guess)).world;
         assert_eq!(origin(&world, STAGING, "first"), None);
@@ -263,14 +261,14 @@ fn the_date_of_a_patch_does_not_confirm_a_guess_of_the_fields_that_it_keeps() {
             }
         })
     };
-    let world = world_with_two_copies(COMPARISONS_LEVEL).when("ana", write(STAGING, "guess", SECRET)).then_is_done();
+    let world = world_with_two_copies().when("ana", write(STAGING, "guess", SECRET)).then_is_done();
     let inherits_origin = |who| origin(&world.clone().when(who, patch()).then_is_done(), HOME, "app/db").is_some();
     assert_eq!(["ana", "otto"].map(inherits_origin), [false, true]);
 }
 
 #[test]
 fn the_date_of_a_write_that_a_reader_applies_does_not_confirm_the_guess_of_its_requester() {
-    let world = world_with_two_copies(COMPARISONS_LEVEL).when("ana", write(STAGING, "app/db", SECRET)).then_is_done();
+    let world = world_with_two_copies().when("ana", write(STAGING, "app/db", SECRET)).then_is_done();
     let written = world.secret("app/db").created;
     let keeps_age = |requester| {
         let applied = world.clone().when(requester, plan_showing(DifferenceKind::Changed)).when("otto", apply_value(SECRET));

@@ -18,7 +18,7 @@ fn attempt_violation(capability_names: &'static str, request: Request) -> Asked 
 #[test]
 fn reading_from_an_environment_without_any_access_is_a_violation_and_raises_an_alert() {
     let outcome = attempt_violation("read list", read("db/other"))
-        .then_denies("ana has no business in production (db/other): this attempt is recorded as a violation")
+        .then_denies("ana has no access to production (db/other); the attempt was recorded as a violation")
         .then_records(["secret.read production db/other violation", "alert.raise - ana in production done"])
         .by("ana");
     assert_eq!(alerts(&outcome.world), [format!("violation critical {AT_STAGING} ×1")]);
@@ -26,16 +26,15 @@ fn reading_from_an_environment_without_any_access_is_a_violation_and_raises_an_a
 
 #[test]
 fn a_violation_suggests_the_secret_in_the_callers_environment_and_never_reveals_whether_the_other_exists() {
-    let expected = "ana has no business in production (db/password): this attempt is recorded as a violation: the one for staging is \
-                staging:db/password";
+    let expected = "ana has no access to production (db/password); the attempt was recorded as a violation. Did you mean staging:db/password?";
     let outcome = attempt_violation("read", read("db/password")).then_denies(expected);
     // The message is the same when the secret does exist in production.
     outcome.and(added("db/password", 1)).when("ana", read("db/password")).then_denies(expected);
     // There is no hint if the caller may not read the secret in their own environment either, or if it does not exist there.
     attempt_violation("list", read("db/password"))
-        .then_denies("ana has no business in production (db/password): this attempt is recorded as a violation");
+        .then_denies("ana has no access to production (db/password); the attempt was recorded as a violation");
     attempt_violation("read", read("db/secret"))
-        .then_denies("ana has no business in production (db/secret): this attempt is recorded as a violation");
+        .then_denies("ana has no access to production (db/secret); the attempt was recorded as a violation");
 }
 
 #[test]
@@ -93,7 +92,6 @@ fn a_caller_with_some_access_to_the_environment_is_denied_without_a_violation() 
 fn a_read_with_only_list_permission_gets_a_hint_and_a_warning_but_another_folder_is_only_denied() {
     let attempt = |capability_names: &'static str| {
         given([
-            crate::spec::members::at_feature_level(node_domain::operation::APPROVALS_LEVEL),
             granted_in("staging", "ana", "read", "*"),
             granted_in("production", "ana", capability_names, "web/*"),
             added_in("staging", "db/password", 1),
@@ -144,7 +142,7 @@ fn a_violation_retried_with_the_same_request_id_is_still_a_violation() {
     given([granted_in("staging", "ana", "create", "*")])
         .when_with_id(9, 1, "ana", put("db/password"))
         .when_with_id(9, 1, "ana", put("db/password"))
-        .then_denies("ana has no business in production (db/password): this attempt is recorded as a violation");
+        .then_denies("ana has no access to production (db/password); the attempt was recorded as a violation");
 }
 
 use super::super::world::Asked;

@@ -4,7 +4,6 @@ use super::*;
 use node_domain::command::TokenSpec;
 use node_domain::guard::{Difference, DifferenceKind, EnvironmentChange, PromotionItem};
 use node_domain::limits;
-use node_domain::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, ENTITIES_LEVEL};
 
 fn item(world: &World, from: &str, to: &str, kind: DifferenceKind) -> PromotionItem {
     let newest = |environment, secret_path| world.secret_in(environment, secret_path).map_or(0, |secret| secret.newest);
@@ -51,16 +50,23 @@ pub(super) fn require_approvals(approvals: u32) -> Request {
 
 /// Ana may read in staging and promote; bob and carol may approve. Staging has `app/db` and `app/key`, and production has `app/db` v1.
 fn world() -> World {
-    given([
-        granted_in("staging", "ana", "promote read", "app/*"),
-        granted_in("production", "ana", "promote", "app/*"),
-        granted_in("production", "bob", "approve", "app/*"),
-        granted_in("production", "carol", "approve", "app/*"),
-        added_in("staging", "app/db", 1),
-        added_in("staging", "app/db", 2),
-        added_in("staging", "app/key", 1),
-        added("app/db", 1),
-    ])
+    world_at(node_domain::operation::NEWEST_LEVEL)
+}
+
+fn world_at(level: u32) -> World {
+    given_at(
+        level,
+        [
+            granted_in("staging", "ana", "promote read", "app/*"),
+            granted_in("production", "ana", "promote", "app/*"),
+            granted_in("production", "bob", "approve", "app/*"),
+            granted_in("production", "carol", "approve", "app/*"),
+            added_in("staging", "app/db", 1),
+            added_in("staging", "app/db", 2),
+            added_in("staging", "app/key", 1),
+            added("app/db", 1),
+        ],
+    )
 }
 
 pub(super) fn planned() -> (World, u64) {
@@ -98,7 +104,7 @@ fn an_approved_plan_writes_all_versions_atomically_and_the_journal_records_both_
     assert_eq!(world.secret("app/db").versions.last().unwrap().created_by, principal("ana"));
     world
         .when("ana", apply(id))
-        .then_refuses(&format!("promotion {id} is at applied, not open"))
+        .then_refuses(&format!("promotion {id} is applied, but must be open"))
         .when("root", read("app/key"))
         .then_reads(["promoted 1"]);
 }
@@ -229,7 +235,7 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
 
 #[test]
 fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
-    let world = with_zoe().and(members::at_feature_level(ENTITIES_LEVEL));
+    let world = with_zoe();
     let world = world.and(granted_in("vault", "ana", "identities", "token/create-orphan"));
     // The alert is also raised when yan's token is an orphan.
     for orphan in [false, true] {
@@ -264,12 +270,12 @@ fn a_plan_needs_enough_approvals_from_distinct_approvers() {
     let world = world.and(done(require_approvals(2)));
     world
         .when("ana", apply(id))
-        .then_refuses(&format!("promotion {id} is at 0 of 2 approvals, not approved"))
+        .then_refuses(&format!("promotion {id} is not approved yet: it has 0 of 2 approvals"))
         .when("bob", approve(id))
         .when("bob", approve(id))
         .then_refuses(&format!("approval of promotion {id} by bob exists already"))
         .when("ana", apply(id))
-        .then_refuses(&format!("promotion {id} is at 1 of 2 approvals, not approved"))
+        .then_refuses(&format!("promotion {id} is not approved yet: it has 1 of 2 approvals"))
         .when("carol", approve(id))
         .when("ana", apply(id))
         .then_versions([2, 1]);
@@ -282,7 +288,7 @@ fn a_plan_with_a_changed_source_or_target_is_refused_with_both_versions() {
     stale_source.then_refuses("staging:app/db is at v3, not v2");
     let (world, id) = planned();
     let stale_target = world.when("bob", approve(id)).and(added("app/key", 1)).when("ana", apply(id));
-    let outcome = stale_target.then_refuses("production:app/key is at v1, not absent");
+    let outcome = stale_target.then_refuses("production:app/key already exists (version 1)");
     assert_eq!(outcome.world.secret("app/db").newest, 1, "nothing of it was written");
 }
 
@@ -323,7 +329,7 @@ fn a_metadata_edit_makes_a_plan_stale_only_if_a_new_secret_would_inherit_it() {
     for metadata in [valid_for_ms(3_600_000), password, tagged(&["partner"]), described("new")] {
         // A new secret gets the metadata of its source, and an existing one keeps its own.
         let outcome = approved.clone().and(edit("staging", "app/key", metadata.clone())).when("ana", apply(id));
-        let stale = outcome.then_fails_with("staging:app/key is at changed, not as it was reviewed");
+        let stale = outcome.then_fails_with("staging:app/key is changed, but must be as it was reviewed");
         stale.when("ana", plan(&[("app/db", "app/db"), ("app/key", "app/key")])).then_is_done();
         for environment_name in ["staging", "production"] {
             approved.clone().and(edit(environment_name, "app/db", metadata.clone())).when("ana", apply(id)).then_versions([2, 1]);
@@ -365,7 +371,7 @@ fn promoting_needs_permission_on_the_source_and_target_of_every_secret() {
     .when("ana", plan(&[("app/db", "app/db")]))
     .then_denies("ana may not promote app/db in production: no rule allows it")
     .when("bob", plan(&[("app/db", "app/db")]))
-    .then_denies("bob has no business in staging (app/db): this attempt is recorded as a violation");
+    .then_denies("bob has no access to staging (app/db); the attempt was recorded as a violation");
 }
 
 #[test]
@@ -486,14 +492,14 @@ fn an_approver_can_reject_a_plan_and_only_the_requester_can_cancel_it() {
         ))
         .when("bob", reject(id))
         .when("ana", apply(id))
-        .then_refuses(&format!("promotion {id} is at rejected, not open"))
+        .then_refuses(&format!("promotion {id} is rejected, but must be open"))
         .world;
     let world = world.when("ana", plan(&[("app/db", "app/db")])).then_is_done();
     let id = world.state.guard().promotions.plans().next_back().unwrap().id;
     world
         .when("ana", guard(GuardCommand::CancelPromotion { id }))
         .when("bob", approve(id))
-        .then_refuses(&format!("promotion {id} is at cancelled, not open"));
+        .then_refuses(&format!("promotion {id} is cancelled, but must be open"));
 }
 
 #[test]
@@ -503,7 +509,7 @@ fn a_plan_expires_after_a_day() {
         .when("bob", approve(id))
         .and(later_ms(limits::PROMOTION_AGE_MS_MAX))
         .when("ana", apply(id))
-        .then_refuses(&format!("promotion {id} is at expired, not open"));
+        .then_refuses(&format!("promotion {id} is expired, but must be open"));
 }
 
 #[test]
@@ -613,7 +619,6 @@ fn environment_settings_need_governance_permission_and_are_validated() {
 
 #[test]
 fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
-    use node_domain::operation::MAINTENANCE_LEVEL;
     let pager = |name: &str, kinds: Vec<AlertKind>| {
         let kind = SinkKind::PagerDuty;
         let url = "https://events.example.com".to_owned();
@@ -626,26 +631,23 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
         let requests = world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Approval);
         requests.flat_map(|alert| &alert.owed).map(ToString::to_string).collect::<Vec<_>>()
     };
-    let before_upgrade = world().and(done(sink("chat", Severity::Warning))).and(done(sink("on-call", Severity::Critical)));
-    assert!(notified(before_upgrade.clone()).is_empty());
-    let upgraded = before_upgrade.and(members::at_feature_level(MAINTENANCE_LEVEL));
-    let upgraded = upgraded.and(pager("pager", Vec::new())).and(pager("opted-in", vec![AlertKind::Approval]));
-    assert_eq!(notified(upgraded.clone()), ["chat", "opted-in"]);
-    let newest = upgraded.clone().and(members::at_feature_level(node_domain::operation::APPROVALS_LEVEL));
-    let newest = newest.and(pager("outcomes", vec![AlertKind::ApprovalOutcome]));
+    let with_sinks = world().and(done(sink("chat", Severity::Warning))).and(done(sink("on-call", Severity::Critical)));
+    let with_sinks = with_sinks.and(pager("pager", Vec::new())).and(pager("opted-in", vec![AlertKind::Approval]));
+    assert_eq!(notified(with_sinks.clone()), ["chat", "opted-in"]);
+    let newest = with_sinks.clone().and(pager("outcomes", vec![AlertKind::ApprovalOutcome]));
     let sinks = newest.state.guard().outbox.sinks_for(AlertKind::ApprovalOutcome, Severity::Note);
     assert_eq!(sinks.map(|sink| sink.name.to_string()).collect::<Vec<_>>(), ["outcomes"]);
-    assert!(notified(upgraded.and(done(require_approvals(0)))).is_empty());
+    assert!(notified(with_sinks.and(done(require_approvals(0)))).is_empty());
 }
 
 #[test]
 fn a_promotion_is_cancelled_when_its_requester_leaves() {
     use crate::spec::break_glass::{create_user, disable};
-    for (level, leaver, state) in
-        [(APPROVALS_LEVEL, "ana", "cancelled"), (APPROVALS_LEVEL, "bob", "open"), (CREDENTIALS_LEVEL, "ana", "open")]
-    {
-        let (world, id) = planned();
-        let world = world.and(crate::spec::members::at_feature_level(level));
+    let newest = node_domain::operation::NEWEST_LEVEL;
+    // In a log of level 16 or below, it stays open.
+    for (level, leaver, state) in [(newest, "ana", "cancelled"), (newest, "bob", "open"), (16, "ana", "open")] {
+        let world = world_at(level).when("ana", plan(&[("app/db", "app/db")])).then_is_done();
+        let id = world.state.guard().promotions.plans().next_back().unwrap().id;
         let world = world.and(done(create_user(leaver, &["of-bob"]))).and(done(disable(leaver)));
         assert_eq!(status(&world, id), state);
     }

@@ -3,7 +3,6 @@
 use super::groups::{internal, link, put_entity};
 use super::*;
 use node_domain::identity::{TokenAttributes, VaultTokenSpec};
-use node_domain::operation::NEWEST_LEVEL;
 use node_domain::policy::{AccessRequest, Conditions, Rule, TestedCaller};
 
 /// Ana has logged in. She may read `recent` for 10 seconds, `strict` with a second factor, and `db` through the group `ops`.
@@ -16,7 +15,6 @@ fn world_with_login() -> World {
         Rule { conditions: strict, ..rule("read", "strict") },
     ];
     given([
-        members::at_feature_level(NEWEST_LEVEL),
         added("recent", 1),
         added("strict", 1),
         added("db", 1),

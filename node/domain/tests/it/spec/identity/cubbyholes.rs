@@ -20,7 +20,7 @@ fn stored_paths(world: &World, who: &str) -> Vec<String> {
 
 #[test]
 fn each_token_has_a_private_cubbyhole_that_is_deleted_with_it() {
-    let world = given([at_cubbyhole_level(), holds_token("ana", &["root"], 0), holds_token("bob", &["root"], 0)]);
+    let world = given([holds_token("ana", &["root"], 0), holds_token("bob", &["root"], 0)]);
     let outcome = world.when("ana", write_cubbyhole("note", 1)).then_records(["cubbyhole.write - note done"]);
     let world =
         outcome.when("ana", write_cubbyhole("a/b", 1)).then_is_done().when("bob", write_cubbyhole("note", 2)).then_is_done();
@@ -37,12 +37,8 @@ fn each_token_has_a_private_cubbyhole_that_is_deleted_with_it() {
 }
 
 #[test]
-fn a_cubbyhole_is_bounded_and_requires_its_feature_level() {
-    let early = given([]).when("root", write_cubbyhole("note", 1));
-    early.then_refuses(
-        "the cluster is at feature level 0, not 3, which cubbyhole.write needs: let every node run this release first",
-    );
-    let world = given([at_cubbyhole_level()]);
+fn a_cubbyhole_is_bounded() {
+    let world = given([]);
     let large = "a cubbyhole value can be at most 65536 bytes after encryption";
     let mut world = world.when("root", write_cubbyhole("note", limits::CUBBYHOLE_BYTES_MAX)).then_refuses(large).world;
     let full = limits::OWN_CUBBYHOLE_BYTES_MAX / limits::CUBBYHOLE_BYTES_MAX;

@@ -4,7 +4,6 @@ use super::entities::are_one;
 use super::*;
 use node_domain::Rejection;
 use node_domain::identity::{GROUPS, Issuer, IssuerKeys, JwtLogin, LdapLogin, PERSON};
-use node_domain::operation::LDAP_LEVEL;
 use node_domain::policy::Rule;
 
 /// Writes an LDAP role at this mount for users who have the claim, or for all users if there is no claim.
@@ -27,7 +26,7 @@ pub(super) fn role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy:
 
 fn world_with_ldap() -> World {
     let policies = ["staff", "ops", "hers", "admin"].map(|name| done(put_policy(name, vec![rule("read", "*")])));
-    let world = policies.into_iter().fold(given([members::at_feature_level(LDAP_LEVEL)]), World::and);
+    let world = policies.into_iter().fold(given([]), World::and);
     let roles = [
         role("ldap.people", "ldap", None, "staff"),
         role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "ops"),
@@ -64,14 +63,6 @@ fn a_user_gets_the_policies_of_the_directory_their_groups_and_their_user_entry()
         let note = world.state.identity().token_attributes(&token.accessor).unwrap();
         assert!(note.is_bare && note.metadata["username"] == name, "{note:?}");
     }
-}
-
-#[test]
-fn ldap_login_requires_its_feature_level() {
-    let world = given([members::at_feature_level(LDAP_LEVEL - 1)]);
-    world
-        .when("nobody", ldap_login("ldap.people", "ana", &[]))
-        .then_refuses("the cluster is at feature level 5, not 6, which LDAP login needs: let every node run this release first");
 }
 
 #[test]

@@ -15,7 +15,7 @@ use node_domain::areas::leases::LeasesSystemCommand;
 use node_domain::areas::{AreaCommand, AreaEvent, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::identity::{NameGlob, jwt_principal};
-use node_domain::operation::{ENTITIES_LEVEL, Operation};
+use node_domain::operation::Operation;
 use node_domain::policy::Rule;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
@@ -35,8 +35,7 @@ pub(in crate::spec) fn look(operation: Operation) -> Request {
 }
 
 fn read_entry(operation: Operation, subject: &'static str, entry: Option<EntityId>) -> Request {
-    Box::new(move |world| {
-        members::at_feature_level(ENTITIES_LEVEL)(world);
+    Box::new(move |_| {
         let subject = subject.to_owned();
         Command::Area(Box::new(AreaCommand::Entities(EntitiesCommand::Look { operation, subject, entry })))
     })
@@ -49,7 +48,6 @@ pub(in crate::spec) fn change(
 ) -> Request {
     let subject = subject.to_owned();
     Box::new(move |world| {
-        members::at_feature_level(ENTITIES_LEVEL)(world);
         let changes = changes(world);
         Command::Area(Box::new(AreaCommand::Entities(EntitiesCommand::Change { operation, subject, changes })))
     })
@@ -62,7 +60,6 @@ pub(in crate::spec) fn meet(name: &'static str) -> Request {
 /// Reports that the principal `who` has logged in at a mount with the alias `name`.
 pub(super) fn report_alias_login(mount: &'static str, who: &'static str, name: &'static str) -> Request {
     Box::new(move |world| {
-        members::at_feature_level(ENTITIES_LEVEL)(world);
         let ids = [EntityId([8; 16]), EntityId([9; 16])];
         let alias_login = AliasLogin { principal: principal(who), mount: mount.into(), name: name.into(), ids };
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::Meet(alias_login)))))
@@ -189,7 +186,7 @@ fn issued_credentials_become_invalid_when_their_entity_is_disabled() {
         let over = LeasesSystemCommand::Expire { environment: environment(HOME), lease: lease.clone() };
         Box::new(move |_| leases::system_command(over))
     };
-    let outcome = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is at active, not over"));
+    let outcome = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is active, but must be over"));
     let outcome = outcome.and(done(puts(1, disabled()))).when("nobody", ssh::log_in_once());
     let outcome = outcome.then_denies("the password is unknown, was used before, or has expired");
     outcome.when("nobody", expire()).then_is_done();
@@ -322,7 +319,7 @@ fn concurrently_changed_entries_are_not_overwritten() {
     let stale = |_: &World| vec![Change::Put(Arc::new(Entry::new(ANA, entity(&[]))))];
     let world = world.when("root", change(Operation::EntityPut, "entity/ana", stale)).then_refuses("ana is at v1, not v0").world;
     let drops = change(Operation::EntityDelete, "entity/ana", |_| vec![Change::Drop(ANA)]);
-    let world = world.when("root", drops).then_refuses("ana is at changed, not unchanged since it was read").world;
+    let world = world.when("root", drops).then_refuses("ana is changed, but must be unchanged since it was read").world;
     let twice = puts(5, entity(&[]));
     let world = world.when("root", twice).then_refuses("the name ana exists already").world;
     let inside = puts(2, group("ops", &[], &[], &[OPS]));

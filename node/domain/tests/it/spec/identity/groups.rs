@@ -1,14 +1,12 @@
 //! The native commands for entities and groups, and external groups, whose members an identity provider reports.
 
 use super::*;
+use crate::spec::matrix::Sample;
+use node_domain::areas::AreaCommand;
 use node_domain::areas::entities::{
-    Action, AliasRef, EntitiesCommand, EntitiesSystemCommand, EntityId, EntitySettings, GroupSettings, GroupSync, NamedCommand,
-    Provider,
+    Action, AliasRef, EntitiesCommand, EntityId, EntitySettings, GroupSettings, NamedCommand, Provider,
 };
-use node_domain::areas::{AreaCommand, AreaSystemCommand};
-use node_domain::command::SystemCommand;
-use node_domain::identity::{Issuer, IssuerKeys, JwtLogin};
-use node_domain::operation::ACL_LEVEL;
+use node_domain::identity::{Attributes, Issuer, IssuerKeys, JwtLogin, ProviderAssertion, ProviderLogin, ProviderReport};
 use node_domain::policy::Rule;
 
 const ANA: &str = "jwt/idp/ana";
@@ -64,7 +62,7 @@ pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
     })
 }
 
-/// Logs ana in at an issuer, and returns the group sync command that the node sends afterwards.
+/// Logs ana in at an issuer, which reports these groups.
 fn login_with_groups(secret_path: &'static str, groups: Option<&'static [&'static str]>) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
@@ -72,30 +70,19 @@ fn login_with_groups(secret_path: &'static str, groups: Option<&'static [&'stati
         let expires = world.now.plus_ms(30_000).as_clock_time();
         let login =
             JwtLogin { issuer: identity_name(secret_path), version, subject: "ana".into(), id: String::new(), expires, token };
-        world.establish_as("nobody", Command::Login(Box::new(LoginCommand::Jwt(login))));
         world.use_token("ana", token);
-        let sync = GroupSync {
-            principal: principal(&format!("jwt/{secret_path}/ana")),
-            token: Accessor::from_hash(&token),
-            alias_name: None,
-            groups: groups.map(|names| names.iter().map(|name| (*name).to_owned()).collect()),
-            ids: ids(world),
-        };
-        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::SyncGroups(sync)))))
+        let groups = groups.map(|names| names.iter().map(|name| (*name).to_owned()).collect());
+        let attributes = Attributes { groups, ..Attributes::default() };
+        let statement = ProviderAssertion { attributes, ids: ids(world).map(|id| id.0), ..ProviderAssertion::default() };
+        let login = ProviderLogin { login: LoginCommand::Jwt(login), report: ProviderReport::Stated(Box::new(statement)) };
+        Command::Login(Box::new(LoginCommand::Provider(Box::new(login))))
     })
 }
 
 /// A sample for the matrix of operations.
-pub(in crate::spec) fn syncs_groups() -> Request {
-    Box::new(|world| {
-        members::at_feature_level(ACL_LEVEL)(world);
-        world.establish_all([
-            put_policy("readers", vec![]),
-            issuer("idp", Some("groups")),
-            put_external_group("ops", &[], "ops"),
-        ]);
-        login_with_groups("idp", Some(&["ops"]))(world)
-    })
+pub(in crate::spec) fn syncs_groups() -> Sample {
+    let world = with_provider().and(done(put_external_group("ops", &[], "ops")));
+    Sample::SideEffectOf(Box::new(world), login_with_groups("idp", Some(&["ops"])))
 }
 
 fn after_login(world: World, groups: &'static [&'static str]) -> World {
@@ -111,7 +98,6 @@ fn identity_policies(world: &World) -> Vec<String> {
 /// The issuer `idp` has a groups claim, and Ida manages identities and holds `readers`.
 fn with_provider() -> World {
     given([
-        members::at_feature_level(ACL_LEVEL),
         added("a", 1),
         done(put_policy("readers", vec![rule("read", "*")])),
         done(put_policy("writers", vec![rule("update", "*")])),
@@ -131,7 +117,8 @@ fn each_login_updates_the_external_groups_of_its_user() {
     )));
     let world = world.and(done(internal("all", &["keepers"], &[], &["dev"])));
     let outcome = world.when("nobody", login_with_groups("idp", Some(&["platform", "unmapped"])));
-    let world = outcome.by("holdfast").then_records(["group.sync - jwt/idp/ana done"]).when("ana", put("a")).then_writes(2).world;
+    assert!(outcome.lines().contains(&"group.sync - jwt/idp/ana done".to_owned()), "{:?}", outcome.lines());
+    let world = outcome.by(ANA).when("ana", put("a")).then_writes(2).world;
     let world = after_login(world, &["dev"]);
     assert_eq!(identity_policies(&world), ["keepers"]);
     assert!(identity_policies(&after_login(world, &[])).is_empty());
@@ -246,7 +233,10 @@ fn a_group_that_cannot_work_is_refused_with_the_reason() {
         ),
         (group_at_provider(Provider::Mount("oidc".into())), "auth mount oidc does not exist"),
         (group_at_provider(Provider::Mount("userpass".into())), "a userpass mount has no groups: name a jwt, oidc or ldap mount"),
-        (group(GroupSettings { if_version: Some(3), ..Default::default() }), "group/new is at absent, not v3"),
+        (
+            group(GroupSettings { if_version: Some(3), ..Default::default() }),
+            "group/new does not exist, but version 3 was expected",
+        ),
     ] {
         world.clone().when("root", request).then_refuses(why);
     }
@@ -270,13 +260,4 @@ fn lists_are_sorted_case_insensitively_and_continue_after_a_name() {
     assert_eq!(list(false, "AN", ""), ["Ana", "anton"]);
     assert_eq!(list(false, "a", "ana"), ["anton"]);
     assert_eq!(list(true, "", ""), ["admins"]);
-}
-
-#[test]
-fn groups_claims_and_native_commands_wait_for_all_members() {
-    let world = given([members::at_feature_level(ACL_LEVEL - 1), done(put_policy("readers", vec![]))]);
-    for request in [issuer("idp", Some("groups")), put_entity("ana", &[])] {
-        let refused = world.clone().when("root", request).rejection().to_string();
-        assert!(refused.contains("let every node run this release first"), "{refused}");
-    }
 }

@@ -47,8 +47,5 @@ fn set_period(period_ms: u64) -> Request {
 }
 
 fn lockout_request(command: LockoutCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(Operation::LockoutSet.level())(world);
-        Command::Area(Box::new(AreaCommand::Lockout(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Lockout(command))))
 }

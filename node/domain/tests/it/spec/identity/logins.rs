@@ -5,8 +5,6 @@ use node_domain::identity::RoleUpdate;
 use node_domain::identity::{
     CertificateLogin, IdentityEvent, Issuer, IssuerKeys, JwtLogin, LoginFailure, NameGlob, SecretIdOptions, SecretIdSpec,
 };
-use node_domain::operation::ACL_LEVEL;
-use node_domain::operation::ENTITIES_LEVEL;
 use node_domain::secret::MetadataPatch;
 use node_domain::token::{Login, Token};
 use node_domain::{Event, Rejection};
@@ -121,7 +119,7 @@ fn the_networks_of_a_secret_id_restrict_its_logins_and_their_tokens() {
     };
     let grants = Grants { networks: vec!["10.0.0.0/8".parse().unwrap()], ..login_grants(&["root"]) };
     let grant = identity_request(IdentityCommand::SetMachineGrants { name: identity_name("ci"), grants });
-    let world = world_with_machine(0, 0).and(at_cubbyhole_level()).and(done(grant));
+    let world = world_with_machine(0, 0).and(done(grant));
     let outcome = world.when("root", issue([1; 32], &["192.0.2.0/24"]));
     let outcome = outcome.then_refuses("192.0.2.0/24 is not within the networks of machine ci");
     let world = outcome.when("root", issue([1; 32], &["10.1.0.0/16"])).then_is_done();
@@ -153,8 +151,7 @@ fn vault_login_networks_restrict_machine_logins_but_not_the_use_of_their_tokens(
 
 #[test]
 fn the_vault_no_default_policy_setting_removes_the_default_permissions_of_a_machine_token() {
-    let world = with_vault_setting(world_with_machine_policy("of-bob", 0, 0), "no_default_policy", "yes")
-        .and(members::at_feature_level(ENTITIES_LEVEL));
+    let world = with_vault_setting(world_with_machine_policy("of-bob", 0, 0), "no_default_policy", "yes");
     let outcome = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32]));
     let outcome = outcome.then_records(["login.machine - ci done", "token.create - machine/ci done"]).by("machine/ci");
     assert!(outcome.when("ci", lookup_self()).rejection().is_denial());
@@ -418,7 +415,7 @@ fn update(update: RoleUpdate) -> Request {
 fn a_user_who_is_updated_keeps_tokens_but_cannot_renew_them_with_other_policies() {
     let change = |grants| update(RoleUpdate::User { name: identity_name("ana"), grants });
     let renew = || identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 });
-    let world = given(user_ana()).and(members::at_feature_level(ACL_LEVEL));
+    let world = given(user_ana());
     let world = world.when("nobody", password_login("ana")).then_is_done();
     let outcome = world.when("ana", change(login_grants(&["root"])));
     assert!(outcome.rejection().is_denial());
@@ -437,7 +434,7 @@ fn an_issuer_that_is_updated_keeps_its_tokens_unless_its_keys_change() {
             update(RoleUpdate::Issuer(issuer))(world)
         })
     };
-    let world = given([members::at_feature_level(ACL_LEVEL), done(put_issuer("holdfast"))]);
+    let world = given([done(put_issuer("holdfast"))]);
     let world = world.when("nobody", jwt(None, 30_000)).then_is_done();
     let world = world.and(done(change("{}"))).when("jwt", lookup_self()).then_is_done();
     world.and(done(change("{ }"))).when("jwt", lookup_self()).then_is_not_authenticated();
@@ -455,7 +452,7 @@ fn an_added_policy_keeps_tokens_renewable_unless_it_denies_something() {
         })
     };
     let denial = node_domain::policy::Rule { deny: true, ..rule("read", "*") };
-    let world = given(user_ana()).and(members::at_feature_level(ACL_LEVEL));
+    let world = given(user_ana());
     let world = world.and(done(put_policy("mail", vec![rule("read", "mail/*")]))).and(done(put_policy("fence", vec![denial])));
     let world = world.when("nobody", password_login("ana")).then_is_done().and(done(add(&["readers", "mail"])));
     let world =

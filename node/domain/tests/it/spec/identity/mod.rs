@@ -18,7 +18,6 @@ mod users;
 mod walk;
 mod wrapping;
 
-use super::members;
 use super::words::*;
 use super::world::{Asked, World, given};
 use node_domain::Command;
@@ -28,7 +27,6 @@ use node_domain::identity::{
 };
 use node_domain::ids::{Accessor, IdentityName, Stamp, TokenHash};
 use node_domain::limits;
-use node_domain::operation::CUBBYHOLE_LEVEL;
 
 fn identity_name(name: &str) -> IdentityName {
     IdentityName::parse(name).unwrap()
@@ -49,11 +47,6 @@ fn login_grants(policies: &[&str]) -> Grants {
         ttl_ms_max: 180_000,
         ..Grants::default()
     }
-}
-
-/// Raises all members to the feature level for cubbyholes and per-secret-ID options.
-fn at_cubbyhole_level() -> Fact {
-    members::at_feature_level(CUBBYHOLE_LEVEL)
 }
 
 fn create_user(name: &str, grants: Grants) -> Request {

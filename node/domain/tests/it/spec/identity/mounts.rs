@@ -115,7 +115,8 @@ fn anyone_who_may_write_a_role_may_give_it_the_keys_of_its_mount() {
 fn an_alias_cannot_be_linked_to_a_login_verified_by_other_keys_than_those_of_its_mount() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1")));
     let world = world.when("eve", put_eve_role("2")).then_is_done();
-    let world = world.when("root", alias("ana", &BOTH)).then_refuses("ana is at changed, not unchanged since it was read").world;
+    let world =
+        world.when("root", alias("ana", &BOTH)).then_refuses("ana is changed, but must be unchanged since it was read").world;
     // A login also cannot take an alias that is reserved for a future user, or rename its own to one.
     let eve_logs_in_as = |name: &'static str| report_alias_login(JWT.as_str(), "jwt/eve/ana", name);
     let expected = |name: &str| format!("{name:?} is reserved for users who log in with that mount's keys");

@@ -4,11 +4,6 @@ use super::entities::{disabled, entity, login_at, puts};
 use super::*;
 use node_domain::areas::entities::EntityId;
 use node_domain::identity::{TokenAttributes, VaultTokenSpec, token_principal};
-use node_domain::operation::ENTITIES_LEVEL;
-
-fn entities_supported() -> Fact {
-    members::at_feature_level(ENTITIES_LEVEL)
-}
 
 /// Creates a token with attributes. It has the policy root unless `change` sets others.
 fn create_with_attributes(who: &'static str, change: impl FnOnce(&mut VaultTokenSpec) + 'static) -> Request {
@@ -33,7 +28,7 @@ fn a_token_without_the_default_policy_or_a_batch_token_is_restricted() {
         token_spec.spec.policies = vec![policy("of-bob")];
         token_spec.note.is_bare = true;
     });
-    let outcome = given([entities_supported(), added("a", 1), granted("bob", "read", "*")]).when("root", bare);
+    let outcome = given([added("a", 1), granted("bob", "read", "*")]).when("root", bare);
     let outcome = outcome.then_records(["token.create - ana done"]).when("ana", lookup_self());
     assert!(outcome.rejection().is_denial(), "{}", outcome.rejection());
     let outcome = outcome.and(granted("bob", "tokens", "ana")).when("ana", lookup_self()).then_is_done();
@@ -59,7 +54,7 @@ fn token_metadata_is_bounded() {
         create_with_attributes("ana", move |token_spec| drop(token_spec.note.metadata.insert("a".to_owned(), "x".repeat(bytes))))
     };
     let max_bytes = limits::TOKEN_METADATA_BYTES_MAX - 1;
-    let outcome = given([entities_supported()]).when("root", with_metadata(max_bytes + 1));
+    let outcome = given([]).when("root", with_metadata(max_bytes + 1));
     outcome
         .then_refuses("a token has at most 16 entries of metadata, of 1024 bytes in all")
         .when("root", with_metadata(max_bytes))
@@ -68,7 +63,7 @@ fn token_metadata_is_bounded() {
 
 #[test]
 fn token_attributes_are_deleted_with_their_token() {
-    let world = given([entities_supported()]).when("root", create_with_attributes("ana", |_| ())).then_is_done();
+    let world = given([]).when("root", create_with_attributes("ana", |_| ())).then_is_done();
     let accessor = world.accessor("ana");
     assert!(world.state.identity().token_attributes(&accessor).is_some());
     let world = world.when("root", revoke("ana")).then_is_done();
@@ -84,7 +79,7 @@ fn a_token_with_an_alias_has_the_policies_of_its_entity() {
             token_spec.note.holder = Some(holder());
         })
     };
-    let facts = [entities_supported(), granted("ops", "read", "a"), granted("other", "read tokens", "*")];
+    let facts = [granted("ops", "read", "a"), granted("other", "read tokens", "*")];
     let world = given(facts).and(added("a", 1)).when("root", puts(1, entity(&["of-ops"]))).then_is_done();
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &[holder().as_str()]);
     let world = world.when("root", puts(4, alias)).then_is_done();
@@ -103,7 +98,7 @@ fn creating_a_token_with_an_alias_requires_permission_for_that_name() {
             token_spec.note.holder = Some(token_principal(alias).unwrap());
         })
     };
-    let world = given([entities_supported(), granted("eve", "tokens", "job")]).and(done(puts(1, entity(&[]))));
+    let world = given([granted("eve", "tokens", "job")]).and(done(puts(1, entity(&[]))));
     let world = world.and(done(puts(4, login_at("token_1", EntityId([1; 16]), "ci-1", &["token/ci-1"]))));
     let world =
         world.when("eve", job("job", "ci-1")).then_denies("eve may not tokens ci-1 in the system: no rule allows it").world;
@@ -123,8 +118,7 @@ fn a_token_cannot_remove_a_denial_that_comes_from_its_entity() {
             token_spec.note.holder = Some(token_principal("ci").unwrap());
         })
     };
-    let world =
-        given([entities_supported(), denied("night", "read", "a"), done(put_policy("keepers", vec![rule("identities", "*")]))]);
+    let world = given([denied("night", "read", "a"), done(put_policy("keepers", vec![rule("identities", "*")]))]);
     let world = world.when("root", puts(1, entity(&["of-night"]))).then_is_done();
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &["token/ci"]);
     let world = world.when("root", puts(4, alias)).when("root", job()).then_is_done();
@@ -136,7 +130,7 @@ fn a_token_cannot_remove_a_denial_that_comes_from_its_entity() {
 
 #[test]
 fn with_the_orphan_permission_a_token_can_be_revoked_without_its_children() {
-    let world = given([entities_supported(), granted("eve", "tokens", "*"), granted("max", "tokens", "*")]);
+    let world = given([granted("eve", "tokens", "*"), granted("max", "tokens", "*")]);
     let world = world.and(granted_in("vault", "max", "identities", "token/create-orphan"));
     let bob = create_with_attributes("bob", |token_spec| token_spec.spec.ttl_ms = 60_000);
     let world = world.when("root", create_with_attributes("ana", |_| ())).when("ana", bob).then_is_done();
@@ -161,7 +155,7 @@ fn an_orphan_token_lasts_no_longer_than_a_login_unless_root_creates_it() {
             token_spec.spec.policies = vec![policy("of-max")];
         })
     };
-    let world = permissions.into_iter().fold(given([entities_supported()]), World::and);
+    let world = permissions.into_iter().fold(given([]), World::and);
     let world = world.when("max", create_orphan("left")).when("root", create_orphan("kept")).then_is_done();
     let end = world.token_expiry("left").unwrap();
     assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.token_expiry("kept").is_none());

@@ -4,7 +4,6 @@ use super::entities::are_one;
 use super::logins::{ROLE_ID, certificate, issue, machine_logs_in};
 use super::*;
 use node_domain::identity::NameGlob;
-use node_domain::operation::ENTITIES_LEVEL;
 
 const HELD_BY_RELATED_TOKEN: &str =
     "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
@@ -66,7 +65,7 @@ fn a_token_with_a_new_name_cannot_write_a_policy_that_its_creator_holds_through_
 
 #[test]
 fn a_caller_cannot_write_a_policy_held_by_an_orphan_that_descends_from_their_token() {
-    let mut world = world().and(members::at_feature_level(ENTITIES_LEVEL));
+    let mut world = world();
     world.token_for("dora", "between", vec![policy("vouching"), policy("ops")], 0);
     let spec = TokenSpec::plain(world.next_token_hash(), principal("left"), vec![policy("ops")], 60_000);
     let left: Request = Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan: true, ..spec })));

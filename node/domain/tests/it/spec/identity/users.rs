@@ -2,7 +2,6 @@
 
 use super::*;
 use node_domain::identity::{IdentityEvent, LoginFailure, PasswordChange};
-use node_domain::operation::PEOPLE_LEVEL;
 use node_domain::token::Login;
 use node_domain::{Event, Rejection};
 
@@ -158,8 +157,7 @@ fn require_totp(required: bool) -> Request {
 
 #[test]
 fn a_user_of_whom_a_second_factor_is_required_later_can_enrol_in_their_session_but_not_log_in_before() {
-    let world =
-        given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", password_login("ana")).then_is_done();
+    let world = given(user_ana()).when("nobody", password_login("ana")).then_is_done();
     let world = world.when("root", require_totp(true)).then_records(["user.require-totp - ana done"]).then_is_done();
     assert_login_fails(world.clone().when("nobody", password_login("ana")), LoginFailure::NoCode);
     let world = world.when("ana", enrol("ana")).when("ana", confirm("ana", 0)).then_is_done().and(later_ms(60_000));
@@ -171,7 +169,7 @@ fn a_password_alone_cannot_enrol_the_second_factor_that_a_policy_requires() {
     let mut strict = rule("read", "*");
     strict.conditions.mfa = true;
     for grants in [login_grants(&["strict"]), Grants { roles: vec![role("on-call")], ..login_grants(&[]) }] {
-        let mut world = given([members::at_feature_level(PEOPLE_LEVEL)]);
+        let mut world = given([]);
         world.establish_all([
             put_policy("strict", vec![strict.clone()]),
             put_role("on-call", &["strict"]),
@@ -185,7 +183,7 @@ fn a_password_alone_cannot_enrol_the_second_factor_that_a_policy_requires() {
 
 #[test]
 fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
-    let world = given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
+    let world = given(user_ana()).and(granted("eve", "identities", "*"));
     let world = world.when("eve", require_totp(true)).then_is_done();
     assert!(world.state.areas().credentials.history(&principal("ana")).is_none());
     let outcome = world.when("eve", require_totp(false));
@@ -200,15 +198,8 @@ fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
 
 #[test]
 fn users_cannot_lift_their_own_requirement() {
-    let world =
-        given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", password_login("ana")).then_is_done();
+    let world = given(user_ana()).when("nobody", password_login("ana")).then_is_done();
     assert!(world.and(done(require_totp(true))).when("ana", require_totp(false)).rejection().is_denial());
-}
-
-#[test]
-fn the_requirement_cannot_be_changed_until_all_nodes_are_upgraded() {
-    let world = given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL - 1));
-    world.when("root", require_totp(true)).then_fails_with("let every node run this release first");
 }
 
 #[test]

@@ -117,7 +117,7 @@ fn seal_changes_are_ordered_by_generation() {
         .when("holdfast", changed(4, "0011"))
         .then_records(["seal.rekey - shamir v4 done", "alert.raise - the seal, generation 4 done"]);
     assert_eq!(outcome.world.state.keys().seal().map(|seal| seal.generation), Some(4));
-    let refused = outcome.when("holdfast", changed(3, "0011")).then_refuses("the seal is at generation 4, not generation 3");
+    let refused = outcome.when("holdfast", changed(3, "0011")).then_refuses("the seal is generation 4, but must be generation 3");
     let same = refused.when("holdfast", changed(5, "0011")).then_is_done();
     assert!(!last_alert_says(&same, "earlier copies open only with the old seal"));
     let other = same.when("holdfast", changed(6, "2233")).then_is_done();

@@ -25,7 +25,8 @@ use node_domain::identity::{
 use node_domain::ids::{Accessor, ConnectionName, IdentityName, RuleName, SecretPath, SinkName, Stamp};
 use node_domain::keys::{BootstrapKeys, KeysCommand, KeysSystemCommand, SealMetadata};
 use node_domain::limits;
-use node_domain::operation::CUBBYHOLE_LEVEL;
+use node_domain::migration::LEVEL_MIN;
+use node_domain::operation::NEWEST_LEVEL;
 use node_domain::recovery::{RecoveryCommand, RecoverySystemCommand};
 use node_domain::repair::{RepairPart, RepairStep, RepairSystemCommand};
 use node_domain::rotation::{RotationCommand, RunStep, Schedule, When};
@@ -57,7 +58,7 @@ macro_rules! samples {
 }
 
 samples! {
-    Found => By(Box::new(|_| Command::Found(Box::new(bootstrap_spec(["production"], [8; 32]))))),
+    Found => By(initialize(bootstrap_spec(["production"], [8; 32]))),
     SecretPut => By(put("new")),
     SecretPatch => By(patch("live")),
     SecretRead => By(read("live")),
@@ -77,7 +78,6 @@ samples! {
     CatchUp => By(Box::new(|_| Command::CatchUp)),
     EnvironmentCreate => By(create_environment("new")),
     EnvironmentDelete => By(Box::new(|world| {
-        super::super::members::at_feature_level(Operation::EnvironmentDelete.level())(world);
         world.establish_all([create_environment("unused")]);
         Command::Keys(Box::new(KeysCommand::DeleteEnvironment { environment: environment("unused") }))
     })),
@@ -115,10 +115,7 @@ samples! {
     AuditReaders => By(Box::new(|_| Command::AskReaders { environment: environment(HOME), path: path("live") })),
     AuditSeen => By(audit_as(Operation::AuditSeen)),
     AuditTotals => By(audit_as(Operation::AuditTotals)),
-    AuditAccess => By(Box::new(|world| {
-        members::at_feature_level(Operation::AuditAccess.level())(world);
-        audit_as(Operation::AuditAccess)(world)
-    })),
+    AuditAccess => By(audit_as(Operation::AuditAccess)),
     ClusterStatus => By(cluster_as(Operation::ClusterStatus)),
     ClusterAddLearner => By(cluster_as(Operation::ClusterAddLearner)),
     ClusterPromote => By(cluster_as(Operation::ClusterPromote)),
@@ -133,15 +130,15 @@ samples! {
     ClusterSwitch => By(members::with_standby(cluster_as(Operation::ClusterSwitch))),
     StandbyMarked => Itself(members::with_standby(members::mark_standbys(&[1], true))),
     StandbyUnmarked => Itself(members::with_standby(members::mark_standbys(&[2], false))),
-    MemberAutoPromote => Itself(members::auto_promote_at(Operation::MemberAutoPromote.level(), 2)),
+    MemberAutoPromote => Itself(members::auto_promote(2)),
     MemberSeen => Itself(members::report_members(&[(1, "a", true)])),
     MemberLeft => Itself(Box::new(|world| {
         let both = members::report_members(&[(1, "a", true), (2, "b", true)])(world);
         world.establish(both);
         members::report_members(&[(1, "a", true)])(world)
     })),
-    MemberAnnounced => Itself(members::announce(1, 1)),
-    LevelRaised => SideEffectOf(Box::new(full_world().and(done(members::report_members(&[(1, "a", true)])))), members::announce(1, 1)),
+    MemberAnnounced => Itself(members::announce(1, NEWEST_LEVEL)),
+    LevelRaised => SideEffectOf(Box::new(given_at(LEVEL_MIN, [done(members::report_members(&[(1, "a", true)]))])), members::announce(1, NEWEST_LEVEL)),
     SnapshotSave => By(snapshot_operation(Operation::SnapshotSave)),
     SnapshotSaved => Itself(recovery::system_command(RecoverySystemCommand::Saved(recovery::saved(None, 4)))),
     SnapshotFailed => Itself(recovery::system_command(RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "full".into() })),
@@ -159,10 +156,10 @@ samples! {
     BranchUpload => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::UploadBranch))),
     BranchKept => Itself(recovery::failback::promoted(recovery::system_command(RecoverySystemCommand::KeepBranch(recovery::failback::branch(1, 3, 30))))),
     BranchClose => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::CloseBranch { epoch: 1 }))),
-    SealInit => SideEffectOf(Box::new(uninitialized_world()), Box::new(|_| {
+    SealInit => SideEffectOf(Box::new(uninitialized_world()), {
         let keys = BootstrapKeys { system_key: wrapped_key("system"), seal: SealMetadata::default() };
-        Command::Found(Box::new(BootstrapSpec { keys: Some(keys), ..bootstrap_spec(["production"], [0; 32]) }))
-    })),
+        initialize(BootstrapSpec { keys: Some(keys), ..bootstrap_spec(["production"], [0; 32]) })
+    }),
     SealUnseal => Itself(keys::system_command(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() })),
     RootMint => Itself(keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })),
     SealSeal => By(keys::ask(KeysCommand::SealNode { node: 2 })),
@@ -197,10 +194,7 @@ samples! {
         identity(IdentityCommand::ConfirmTotp { name: identity_name("ursula"), digest, steps })
     })),
     UserTotpRemove => By(user_request(|name| IdentityCommand::RemoveTotp { name })),
-    UserRequireTotp => By(Box::new(|world| {
-        members::at_feature_level(Operation::UserRequireTotp.level())(world);
-        user_request(|name| IdentityCommand::RequireTotp { name, required: true })(world)
-    })),
+    UserRequireTotp => By(user_request(|name| IdentityCommand::RequireTotp { name, required: true })),
     UserUnlock => By(user_request(|name| IdentityCommand::UnlockUser { name })),
     LoginPassword => Open(log_in(true)),
     LoginMachine => Open(Box::new(|world| {
@@ -453,7 +447,7 @@ samples! {
     GroupPut => By(entities::puts_group()),
     GroupDelete => By(after_root_request(entities::puts_group(), entities::drops(Operation::GroupDelete, 2))),
     GroupRead => By(entities::look(Operation::GroupRead)),
-    GroupSync => Itself(crate::spec::identity::groups::syncs_groups()),
+    GroupSync => crate::spec::identity::groups::syncs_groups(),
 }
 
 fn daily_schedule() -> Schedule {
@@ -582,12 +576,9 @@ fn machine_request(build_command: impl FnOnce(IdentityName) -> IdentityCommand +
     })
 }
 
-/// Raises all members to the feature level of cubbyholes, and builds a command for the caller's cubbyhole.
+/// Builds a command for the caller's cubbyhole.
 fn cubbyhole_request(build_command: impl FnOnce(SecretPath) -> CubbyholeCommand + 'static) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(CUBBYHOLE_LEVEL)(world);
-        identity(IdentityCommand::Cubbyhole(build_command(path("note"))))
-    })
+    Box::new(|_| identity(IdentityCommand::Cubbyhole(build_command(path("note")))))
 }
 
 fn cert_role() -> IdentityCommand {

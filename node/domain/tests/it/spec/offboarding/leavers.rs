@@ -43,20 +43,23 @@ fn unwrap() -> Request {
 
 fn with_credentials(level: u32) -> World {
     let wrap = WrapSpec { hash: WRAPPING, payload: "sealed".into(), about: "text".into(), ttl_ms: 60_000, of: None };
-    given([
-        people_at(level),
-        done(put_entity(false)),
-        done(link()),
-        done(orphan("issued", "ana")),
-        by("ana", orphan("own", "ana")),
-        by("ana", orphan("service", "service")),
-        by("ana", identity(IdentityCommand::WrapGiven(wrap))),
-    ])
+    given_at(
+        level,
+        [
+            people(),
+            done(put_entity(false)),
+            done(link()),
+            done(orphan("issued", "ana")),
+            by("ana", orphan("own", "ana")),
+            by("ana", orphan("service", "service")),
+            by("ana", identity(IdentityCommand::WrapGiven(wrap))),
+        ],
+    )
 }
 
 #[test]
 fn disabling_or_deleting_a_user_revokes_their_tokens_and_wrapping_tokens() {
-    with_credentials(CONTROLS_LEVEL).when("ben", unwrap()).then_is_done();
+    with_credentials(NEWEST_LEVEL).when("ben", unwrap()).then_is_done();
     for leave in [
         disable("ana"),
         delete_ana(),
@@ -64,7 +67,7 @@ fn disabling_or_deleting_a_user_revokes_their_tokens_and_wrapping_tokens() {
         apply("user:ana", Action::Revoke),
         apply("entity:ana-senior", Action::Revoke),
     ] {
-        let mut world = with_credentials(CONTROLS_LEVEL).when("ben", leave).then_is_done();
+        let mut world = with_credentials(NEWEST_LEVEL).when("ben", leave).then_is_done();
         for token in ["ana", "issued", "own"] {
             world = world.when(token, read("app/db")).then_is_not_authenticated().world;
         }
@@ -87,17 +90,17 @@ fn a_child_token_in_another_name_is_listed_and_loses_its_wrappings() {
 }
 
 #[test]
-fn during_an_upgrade_tokens_of_a_disabled_user_are_listed_and_cannot_enable_the_user() {
-    let world = with_credentials(CONTROLS_LEVEL - 1).and(done(disable("ana")));
+fn tokens_that_an_old_log_left_to_a_disabled_user_are_listed_and_cannot_enable_the_user() {
+    let world = with_credentials(BEFORE_OWNERS).and(done(disable("ana"))).migrated();
     assert!(inventory(&world).contains(&"tokens:ana".to_owned()));
     let world = world.when("own", enable()).then_fails_with(SELF_ENABLING);
-    let world = world.and(members::at_feature_level(CONTROLS_LEVEL)).and(done(disable("ana")));
+    let world = world.and(done(disable("ana")));
     world.when("own", read("app/db")).then_is_not_authenticated();
 }
 
 #[test]
 fn a_token_created_by_a_disabled_user_cannot_enable_that_user_or_their_entity() {
-    let mut world = with_credentials(CONTROLS_LEVEL).and(done(disable("ana"))).and(done(put_entity(true)));
+    let mut world = with_credentials(NEWEST_LEVEL).and(done(disable("ana"))).and(done(put_entity(true)));
     let unlink = entity(EntityAction::Unlink(AliasRef::Principal(principal("ana"))));
     for request in [enable(), put_entity(false), unlink, entity(EntityAction::DeleteEntity)] {
         world = world.when("service", request).then_fails_with(SELF_ENABLING);
@@ -115,7 +118,7 @@ fn a_disabled_user_can_be_enabled_by_an_administrator_that_the_user_created() {
 
 #[test]
 fn enabling_an_entity_brings_back_its_tokens_unless_they_were_revoked() {
-    let disabled = with_credentials(CONTROLS_LEVEL).and(done(put_entity(true)));
+    let disabled = with_credentials(NEWEST_LEVEL).and(done(put_entity(true)));
     disabled.clone().and(done(put_entity(false))).when("issued", read("app/db")).then_is_done();
     let revoked = disabled.and(done(apply("tokens:ana", Action::Revoke)));
     revoked.and(done(put_entity(false))).when("issued", read("app/db")).then_is_not_authenticated();
@@ -129,7 +132,7 @@ fn disabling_a_user_named_like_a_service_does_not_revoke_the_tokens_of_the_servi
 
 #[test]
 fn a_new_user_gets_the_entity_of_a_deleted_one_only_by_a_new_link() {
-    let world = with_credentials(CONTROLS_LEVEL).and(done(delete_ana())).and(done(put_policy("staff", vec![rule("list", "*")])));
+    let world = with_credentials(NEWEST_LEVEL).and(done(delete_ana())).and(done(put_policy("staff", vec![rule("list", "*")])));
     let created = world.when("root", create_user("ana", &["staff"]));
     assert_eq!(created.lines()[..2], ["user.create - ana done", "entity.put - entity/ana-senior done"]);
     let world = created.and(logged_in("ana")).when("ana", read("app/db")).then_fails_with("may not read");

@@ -15,9 +15,12 @@ use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::IdentityName;
-use node_domain::operation::{CONTROLS_LEVEL, DEPARTURES_LEVEL, Operation};
+use node_domain::operation::{NEWEST_LEVEL, Operation};
 
 const PIPELINE: &str = "pipeline:shop";
+
+/// The last feature level at which the state recorded no owners, and disabling a user did not revoke their other tokens.
+const BEFORE_OWNERS: u32 = 8;
 
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let beside = |action| Sample::SideEffectOf(Box::new(given([people(), by("ana", put_shop())])), apply(PIPELINE, action));
@@ -30,7 +33,6 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         Operation::OffboardPause => beside(Action::Pause),
         Operation::OffboardTransfer => beside(to("ben")),
         Operation::OffboardAccessEnded => Sample::Itself(Box::new(|world| {
-            members::at_feature_level(DEPARTURES_LEVEL)(world);
             world.establish_all([
                 put_policy("leavers", vec![rule("list", "none")]),
                 create_user("leaver", &["leavers"]),
@@ -46,7 +48,7 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
 pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
     caps: &["credential-holders"],
     prepare: |world| {
-        people_at(DEPARTURES_LEVEL)(world);
+        people()(world);
         world.establish_all([ssh::put_authority("ca"), ssh::put_web()]);
     },
     create: |world, _| by("ana", ssh::sign())(world),
@@ -54,12 +56,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixt
 }];
 
 fn people() -> Fact {
-    people_at(CONTROLS_LEVEL)
-}
-
-fn people_at(level: u32) -> Fact {
     Box::new(move |world| {
-        members::at_feature_level(level)(world);
         let all = rule("read list create update delete governance identities tokens policies", "*");
         world.establish_all([put_policy("admin", vec![all]), put("app/db")]);
         for who in ["ana", "ben"] {
@@ -82,10 +79,7 @@ fn to(owner: &str) -> Action {
 }
 
 fn ask(command: OffboardingCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(CONTROLS_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Offboarding(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Offboarding(command))))
 }
 
 fn apply(item: &str, action: Action) -> Request {

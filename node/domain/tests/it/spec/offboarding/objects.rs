@@ -11,17 +11,20 @@ const ROUTE: &str = "route:production:apps";
 /// ana has set up a pipeline, a route, a store, a connection, and a schedule for each kind of target.
 fn with_objects(level: u32) -> World {
     let schedule = |target| by("ana", rotation::ask(rotation::put_schedule(rotation::schedule(target, When::Never))));
-    given([
-        people_at(level),
-        done(put("stores/login")),
-        by("ana", put_shop()),
-        by("ana", stores::put_store(stores::store("bao", StoreKind::Vault))),
-        by("ana", stores::put_route(stores::apps())),
-        by("ana", rotation::ask(rotation::put_connection(None))),
-        schedule(rotation::of("app/db")),
-        schedule(Target::Folder("app/".into())),
-        schedule(Target::Kind(SecretType::Password)),
-    ])
+    given_at(
+        level,
+        [
+            people(),
+            done(put("stores/login")),
+            by("ana", put_shop()),
+            by("ana", stores::put_store(stores::store("bao", StoreKind::Vault))),
+            by("ana", stores::put_route(stores::apps())),
+            by("ana", rotation::ask(rotation::put_connection(None))),
+            schedule(rotation::of("app/db")),
+            schedule(Target::Folder("app/".into())),
+            schedule(Target::Kind(SecretType::Password)),
+        ],
+    )
 }
 
 fn owners(world: &World) -> Vec<String> {
@@ -31,7 +34,7 @@ fn owners(world: &World) -> Vec<String> {
 
 #[test]
 fn objects_outlive_their_owner_and_never_pass_to_a_new_user_of_that_name() {
-    let world = with_objects(CONTROLS_LEVEL);
+    let world = with_objects(NEWEST_LEVEL);
     assert_eq!(owners(&world), ["ana active"; 7]);
     let world = world.and(done(disable("ana")));
     assert_eq!(owners(&world), ["ana disabled"; 7]);
@@ -42,7 +45,7 @@ fn objects_outlive_their_owner_and_never_pass_to_a_new_user_of_that_name() {
 
 #[test]
 fn an_object_of_an_earlier_release_has_no_owner_until_it_is_written_unless_it_names_its_writer() {
-    let world = with_objects(CONTROLS_LEVEL - 1).and(members::at_feature_level(CONTROLS_LEVEL));
+    let world = with_objects(BEFORE_OWNERS).migrated();
     assert_eq!(owners(&world)[..3], [" unknown"; 3]);
     assert_eq!(owners(&world)[3..], ["ana active"; 4]);
     let world = world.and(by("ben", put_shop()));
@@ -59,7 +62,7 @@ fn the_last_editor_of_an_object_has_it_in_their_inventory_without_owning_it() {
 
 #[test]
 fn a_transfer_changes_only_the_owner() {
-    let mut world = with_objects(CONTROLS_LEVEL).and(done(disable("ana")));
+    let mut world = with_objects(NEWEST_LEVEL).and(done(disable("ana")));
     for (owner, why) in [("ana", "is being offboarded"), ("nobody", "cannot log in")] {
         world = world.when("ben", apply(ROUTE, to(owner))).then_fails_with(why);
     }
@@ -81,7 +84,7 @@ fn an_object_transferred_by_the_leaver_stays_in_their_inventory() {
 
 #[test]
 fn each_object_that_sends_values_can_be_paused() {
-    let mut world = with_objects(CONTROLS_LEVEL).and(done(disable("ana")));
+    let mut world = with_objects(NEWEST_LEVEL).and(done(disable("ana")));
     let all = inventory(&world);
     for item in &all[..4] {
         world = world.when("ben", apply(item, Action::Pause)).then_is_done();
@@ -100,7 +103,7 @@ fn a_paused_pipeline_loses_its_runs_and_opens_none_until_it_is_written_again() {
 
 #[test]
 fn each_item_needs_its_own_permission() {
-    let mut world = with_objects(CONTROLS_LEVEL).and(granted("helpdesk", "identities", "ana"));
+    let mut world = with_objects(NEWEST_LEVEL).and(granted("helpdesk", "identities", "ana"));
     for item in inventory(&world).iter().filter(|item| *item != "user:ana") {
         let action = if item == "tokens:ana" { Action::Revoke } else { to("ben") };
         world = world.when("helpdesk", apply(item, action)).then_fails_with("that you may manage");

@@ -15,17 +15,20 @@ const CERTIFICATES: &str = "certificate:production:web";
 const SCRIPT: &str = "child-name:script";
 const SSH_CERTIFICATES: &str = "ssh-certificate:production:ca";
 
+/// The last feature level at which the state did not track what a person holds.
+const BEFORE_DEPARTURES: u32 = 18;
+
 fn team_at(level: u32) -> World {
     let grants = Grants { policies: vec![policy("admin")], ttl_ms: HOUR_MS, ttl_ms_max: HOUR_MS, ..Grants::default() };
     let machine = IdentityCommand::CreateMachine { name: name("ci"), role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 };
     let admin = put_policy("admin", vec![rule("read", "*")]);
-    let mut world = given([done(admin), done(identity(machine)), people_at(level), leases::with_role(None)]);
+    let mut world = given_at(level, [done(admin), done(identity(machine)), people(), leases::with_role(None)]);
     world.establish_all([pki::root(), pki::put_role(), ssh::put_authority("ca"), ssh::put_web()]);
     world
 }
 
 fn team() -> World {
-    team_at(DEPARTURES_LEVEL)
+    team_at(NEWEST_LEVEL)
 }
 
 /// The machine `ci` logs in with a new secret id from `issuer`.
@@ -140,10 +143,10 @@ fn a_certificate_belongs_to_the_creators_of_its_own_token_however_many_share_the
 
 #[test]
 fn what_her_child_token_set_up_stays_open_until_it_ends_or_is_signed_off() {
-    for level in [DEPARTURES_LEVEL - 1, DEPARTURES_LEVEL] {
+    for level in [BEFORE_DEPARTURES, node_domain::migration::LEVEL_MIN] {
         for request in [issue_secret_id(), create_user("cat", &["admin"]), put_shop()] {
             let world = team_at(level).and(child_token()).and(by("script", request));
-            let world = world.and(members::at_feature_level(DEPARTURES_LEVEL)).and(done(disable("ana")));
+            let world = world.migrated().and(done(disable("ana")));
             assert_eq!(open(&world), [SCRIPT]);
             let world = world.when("root", end_access("ana")).then_fails_with("still has a usable credential");
             assert_eq!(open(&world.and(by("ben", sign_off(SCRIPT)))), [""; 0]);
@@ -207,8 +210,8 @@ fn a_machine_login_outlasts_its_spent_secret_id() {
 
 #[test]
 fn an_upgrade_takes_over_secret_ids_leases_and_leavers() {
-    let world = team_at(DEPARTURES_LEVEL - 1).and(machine_login("ana", 0)).and(child_token()).and(lease_of("script"));
-    let world = world.and(done(disable("ben"))).and(members::at_feature_level(DEPARTURES_LEVEL)).and(done(disable("ana")));
+    let world = team_at(BEFORE_DEPARTURES).and(machine_login("ana", 0)).and(child_token()).and(lease_of("script"));
+    let world = world.and(done(disable("ben"))).migrated().and(done(disable("ana")));
     assert!(open(&world).iter().any(|item| item.starts_with("lease:")));
     assert_eq!(world.state.machines_used_by(&[principal("ana")].into()).len(), 1);
     world.when("root", end_access("ben")).then_is_done();
@@ -220,8 +223,8 @@ fn someone_who_loses_only_their_tokens_has_not_left() {
         let world = team_at(level).and(done(apply("tokens:ana", Action::Revoke)));
         world.state.areas().exposures.pending().any(|(name, _)| name.as_str() == "ana")
     };
-    assert!(!has_left(DEPARTURES_LEVEL));
-    assert!(has_left(DEPARTURES_LEVEL - 1), "older records keep their meaning");
+    assert!(!has_left(NEWEST_LEVEL));
+    assert!(has_left(BEFORE_DEPARTURES), "older records keep their meaning");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::*;
 use crate::spec::guard::promotions::{approve, plan};
 use crate::spec::world::Asked;
-use node_domain::areas::administration::{ADMISSIONS_LEVEL, AdminRequest, AdministrationCommand, Workload};
+use node_domain::areas::administration::{AdminRequest, AdministrationCommand, Workload};
 use node_domain::areas::changes::{Change, ChangesCommand};
 use node_domain::areas::entities::AliasRef;
 use node_domain::identity::PasswordChange;
@@ -12,9 +12,12 @@ const CI: &str = "https://ci.example.org";
 const JOB: &str = "jwt/ci/job";
 const ADMIT: &str = "`holdfast user confirm issuer/ci --propose`";
 
+/// The last feature level at which a workload approved without an admission.
+const BEFORE_ADMISSIONS: u32 = 18;
+
 /// `ida` and `max` administer, and `uma` and everyone at the provider develop. The policy `jobs` cannot approve.
 fn world_with_staff_at(level: u32) -> World {
-    let mut world = company().and(members::at_feature_level(level)).and(added_in("staging", "app/db", 1));
+    let mut world = company_at(level).and(added_in("staging", "app/db", 1));
     world.establish_all([
         put_policy("basic", vec![rule("read list promote approve", "*")]),
         put_policy("admin", vec![rule("identities policies tokens", "*")]),
@@ -27,7 +30,7 @@ fn world_with_staff_at(level: u32) -> World {
 }
 
 fn world_with_staff() -> World {
-    world_with_staff_at(ADMISSIONS_LEVEL)
+    world_with_staff_at(NEWEST_LEVEL)
 }
 
 fn ci_role(repository: &str, gives: &str) -> Request {
@@ -114,9 +117,8 @@ fn invited_users_approve_for_the_administrators_and_jobs_that_did_not_invite_the
 #[test]
 fn a_user_invited_after_the_first_protected_folder_approves_for_a_job_only_if_older_than_the_upgrade() {
     let invite = |world: World, name: &'static str| world.and(by("ida", create_user(name, &["basic"]))).and(logged_in(name));
-    let world = world_with_staff_at(ADMISSIONS_LEVEL - 1).and(done(ci_role("shop", "basic"))).and(job_logs_in());
-    let world = invite(world.and(done(crate::spec::changes::protect("pay/", 1, &[]))), "dan")
-        .and(members::at_feature_level(ADMISSIONS_LEVEL));
+    let world = world_with_staff_at(BEFORE_ADMISSIONS).and(done(ci_role("shop", "basic"))).and(job_logs_in());
+    let world = invite(world.and(done(crate::spec::changes::protect("pay/", 1, &[]))), "dan").migrated();
     approval(&world, "job", "dan").then_is_done();
     let world = invite(world, "eve");
     assert_refused(&approval(&world, "job", "eve"), "holdfast user confirm eve --propose");
@@ -167,10 +169,10 @@ fn two_people_admit_a_workload_for_its_later_logins() {
 
 #[test]
 fn the_upgrade_admits_the_workloads_that_can_approve() {
-    let mut world = world_with_staff_at(ADMISSIONS_LEVEL - 1).and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
+    let mut world = world_with_staff_at(BEFORE_ADMISSIONS).and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
     world.token_for("ida", "old", vec![policy("basic")], 60_000);
     world.token_for("ida", "reader", vec![policy("jobs")], 60_000);
-    let mut world = world.and(members::at_feature_level(ADMISSIONS_LEVEL));
+    let mut world = world.migrated();
     assert_eq!(world.state.unreviewed_workloads().count(), 2);
     for approver in ["job", "old"] {
         approval(&world, "uma", approver).then_is_done();

@@ -3,7 +3,6 @@
 use super::super::break_glass::{approve, profile, put_profile, request};
 use super::*;
 use node_domain::areas::break_glass::{Approver, Profile, Requester};
-use node_domain::operation::NEWEST_LEVEL;
 
 const BEN: &str = "jwt/oidc.people/00uben";
 const CAT: &str = "jwt/oidc.people/00ucat";
@@ -16,7 +15,6 @@ fn joins(who: &'static str, groups: &[&str]) -> Fact {
 
 fn staff() -> World {
     let facts = [
-        members::at_feature_level(NEWEST_LEVEL),
         done(put_policy("emergency", vec![rule("read", "*")])),
         done(put_policy("keepers", vec![rule("identities", "*")])),
         done(external_group("on-call", "basic")),

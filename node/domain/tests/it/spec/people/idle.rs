@@ -6,18 +6,17 @@ use node_domain::areas::entities::EntitiesSystemCommand;
 use node_domain::command::SystemCommand;
 use node_domain::ids::Times;
 use node_domain::limits::{GROUP_MEMBERS_MAX, IDENTITY_IDLE_MS};
-use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::policy::Rule;
 
 /// Jobs log in for an hour by the role `ci`, and their group `shop_pipeline` gives the policy `db`.
-fn before_upgrade() -> World {
+fn with_ci_at(level: u32) -> World {
     let ci = role("oidc.ci", PROVIDER, IssuerKeys::Url(format!("{PROVIDER}/keys")), None, "basic");
-    let world = company().and(setting("roles-elsewhere/oidc/ci", &[]));
+    let world = company_at(level).and(setting("roles-elsewhere/oidc/ci", &[]));
     world.and(done(ci)).and(done(external_group("shop", "db")))
 }
 
 fn with_ci() -> World {
-    before_upgrade().and(members::at_feature_level(MAINTENANCE_LEVEL))
+    with_ci_at(NEWEST_LEVEL)
 }
 
 fn member(who: &'static str, role: &'static str) -> Fact {
@@ -53,8 +52,9 @@ fn an_idle_job_leaves_its_group_and_returns_with_its_entity_while_people_and_act
 
 #[test]
 fn idle_time_counts_from_the_upgrade() {
-    let world = before_upgrade().and(member("main", "ci")).and(later_ms(2 * IDENTITY_IDLE_MS)).and(member("main", "ci"));
-    let world = world.and(members::at_feature_level(MAINTENANCE_LEVEL)).and(swept_after(DAY_MS));
+    // Up to level 13, logins were not recorded.
+    let world = with_ci_at(13).and(member("main", "ci")).and(later_ms(2 * IDENTITY_IDLE_MS));
+    let world = world.migrated().and(swept_after(DAY_MS));
     assert_eq!(in_shop(&world).len(), 1);
     assert_eq!(in_shop(&world.and(swept_after(IDENTITY_IDLE_MS))), []);
 }

@@ -8,7 +8,6 @@ use node_domain::areas::{AreaEvent, AreaRow, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::decide::after_restore::{AfterRestore, Restore};
 use node_domain::identity::{INVITATION_SALT, Invite, Invitee, PasswordHash};
-use node_domain::operation::DEPARTURES_LEVEL;
 use node_domain::state::{ActivityRow, PersonStatus, StateRow};
 use node_domain::{Event, State};
 use proto_record::codec::{self, Kind};
@@ -18,7 +17,6 @@ const MINUTE_MS: u64 = 60_000;
 pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let with_guest = |request: Request| -> Request {
         Box::new(move |world| {
-            members::at_feature_level(DEPARTURES_LEVEL)(world);
             world.establish_all([put_policy("basic", vec![]), create_user("guest", &["basic"])]);
             request(world)
         })
@@ -39,7 +37,7 @@ pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Ve
 
 /// ana logs in with single sign-on, lea with LDAP and uma with a password. Each has a child token, which is held by "child of …".
 fn staff() -> World {
-    let mut world = company().and(members::at_feature_level(DEPARTURES_LEVEL));
+    let mut world = company();
     world.establish_all([put_policy("basic", vec![rule("tokens", "*")]), create_user("uma", &["basic"])]);
     world.establish_all([sso("ana"), ldap("lea", &[], "lea@example.org")]);
     let mut world = world.and(logged_in("uma"));
@@ -166,11 +164,10 @@ fn people_can_bring_their_own_end_date_forward_but_not_postpone_it() {
 }
 
 #[test]
-fn an_end_date_needs_a_person_a_future_time_and_an_upgraded_cluster() {
+fn an_end_date_needs_a_person_and_a_future_time() {
     let world = staff().when("root", end_in("nobody-at-all", Some(MINUTE_MS))).then_fails_with("nobody-at-all");
     let world = world.when("root", end_in("uma", Some(0))).then_fails_with("has passed");
     world.when("root", end_in("uma", Some(u64::MAX))).then_fails_with("ten years");
-    company().and(done(sso("ana"))).when("root", end_in(ANA, Some(MINUTE_MS))).then_fails_with("feature level");
 }
 
 #[test]
@@ -241,9 +238,9 @@ fn a_request_updates_the_last_activity_without_a_record_or_a_change_of_the_diges
 }
 
 #[test]
-fn activity_is_kept_only_for_logins_that_exist_and_only_once_all_members_can_store_it() {
+fn activity_is_kept_only_for_logins_that_exist_and_not_from_old_logs() {
     let rows = |world: &World| world.state.rows().filter(|row| matches!(row, StateRow::Activity(_))).count();
-    assert_eq!(rows(&company().and(members::at_feature_level(DEPARTURES_LEVEL - 1)).and(done(sso("ana")))), 0);
+    assert_eq!(rows(&company_at(18).and(done(sso("ana")))), 0);
     let world = staff().when("child-of-uma", lookup_self()).then_is_done();
     assert_eq!(rows(&world), 1 + STAFF.len());
     assert_eq!(rows(&world.and(done(identity(IdentityCommand::DeleteUser { name: called("uma") })))), STAFF.len());

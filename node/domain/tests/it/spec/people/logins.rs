@@ -4,7 +4,6 @@ use super::*;
 use node_domain::Event;
 use node_domain::areas::AreaEvent;
 use node_domain::areas::people::PeopleEvent;
-use node_domain::operation::{APPROVALS_LEVEL, STANDBY_LEVEL};
 use node_domain::policy::{Conditions, Rule};
 use node_domain::review::{AccessReview, RequestGroup};
 
@@ -179,20 +178,10 @@ fn a_review_counts_what_an_ldap_user_has_used_while_they_are_logged_out() {
 }
 
 #[test]
-fn nothing_about_people_is_recorded_while_an_older_node_is_a_member() {
-    let world = given([members::at_feature_level(STANDBY_LEVEL), done(put_policy("basic", vec![]))]);
-    let asked = world.when("root", oidc_role("people", PROVIDER));
-    assert!(!operations(&asked.decision.events).contains(&"issuer.history"));
-    let asked = asked.when("nobody", sso("ana"));
-    assert!(asked.decision.events.iter().all(|event| event.operation().level() < PEOPLE_LEVEL));
-    assert!(matches!(asked.rejection(), node_domain::Rejection::Conflict { .. }));
-}
-
-#[test]
 fn deleting_a_disabled_entity_is_remembered_until_the_person_is_enabled() {
     let readmitted = |world: &World| Vec::from_iter(world.state.areas().offboarding.readmitted().map(ToString::to_string));
     let delete = || done(on_entity(ANA, Action::DeleteEntity));
-    let world = company().and(members::at_feature_level(APPROVALS_LEVEL)).and(done(sso("ana"))).and(delete());
+    let world = company().and(done(sso("ana"))).and(delete());
     assert!(readmitted(&world).is_empty());
     let world = world.and(done(sso("ana"))).and(done(disable_entity(ANA))).and(delete()).and(done(sso("ana")));
     assert_eq!(readmitted(&world), [ANA]);

@@ -28,7 +28,7 @@ use node_domain::identity::{
     OIDC_ONLY, ProviderAssertion, ProviderLogin, ProviderReport,
 };
 use node_domain::ids::{IdentityName, Stamp};
-use node_domain::operation::{Operation, PEOPLE_LEVEL};
+use node_domain::operation::{NEWEST_LEVEL, Operation};
 use node_domain::secret::MetadataPatch;
 use node_domain::state::AuthMount;
 
@@ -42,12 +42,8 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         Operation::PersonUpdate => beside(sso("ana")),
         Operation::LoginCause => beside(refused_by_node("the token has expired")),
         Operation::IssuerHistory => beside(oidc_role("other", PROVIDER)),
-        Operation::PersonDuplicates => Sample::Asked(Box::new(|world| {
-            members::at_feature_level(PEOPLE_LEVEL)(world);
-            people_command(PeopleCommand::ListDuplicates)(world)
-        })),
+        Operation::PersonDuplicates => Sample::Asked(people_command(PeopleCommand::ListDuplicates)),
         Operation::PersonDistinct => Sample::Asked(Box::new(|world| {
-            members::at_feature_level(PEOPLE_LEVEL)(world);
             world.establish_all([put_policy("basic", vec![]), create_user("twin", &["basic"]), create_user("Twin", &["basic"])]);
             distinct("twin", "Twin")(world)
         })),
@@ -58,21 +54,27 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
 
 /// A mount `oidc` whose role `people` names users by their email address, and a mount `ldap` whose group `ops` gives the policy `db`.
 fn company() -> World {
-    given([
-        members::at_feature_level(PEOPLE_LEVEL),
-        added("db/password", 1),
-        done(put_policy("basic", vec![rule("read", "public/*")])),
-        done(put_policy("db", vec![rule("read", "db/*")])),
-        done(create_environment("vault")),
-        setting("logins/oidc", &[("type", "oidc")]),
-        setting("logins-elsewhere/oidc", &[]),
-        setting("roles-elsewhere/oidc/people", &[("named_by", "email")]),
-        done(oidc_role("people", PROVIDER)),
-        setting("logins/ldap", &[("type", "ldap")]),
-        setting("logins-elsewhere/ldap", &[]),
-        done(ldap_role("ldap.people", None, "basic")),
-        done(ldap_role("ldap.groups.ops", Some("ops"), "db")),
-    ])
+    company_at(NEWEST_LEVEL)
+}
+
+fn company_at(level: u32) -> World {
+    given_at(
+        level,
+        [
+            added("db/password", 1),
+            done(put_policy("basic", vec![rule("read", "public/*")])),
+            done(put_policy("db", vec![rule("read", "db/*")])),
+            done(create_environment("vault")),
+            setting("logins/oidc", &[("type", "oidc")]),
+            setting("logins-elsewhere/oidc", &[]),
+            setting("roles-elsewhere/oidc/people", &[("named_by", "email")]),
+            done(oidc_role("people", PROVIDER)),
+            setting("logins/ldap", &[("type", "ldap")]),
+            setting("logins-elsewhere/ldap", &[]),
+            done(ldap_role("ldap.people", None, "basic")),
+            done(ldap_role("ldap.groups.ops", Some("ops"), "db")),
+        ],
+    )
 }
 
 fn setting(at: &'static str, pairs: &'static [(&str, &str)]) -> Fact {

@@ -4,14 +4,13 @@ use super::*;
 use node_domain::areas::administration::{AdminRequest, Grantee, PolicyGrant};
 use node_domain::areas::changes::{Change, ChangesCommand};
 use node_domain::guard::{EnvironmentChange, GuardCommand};
-use node_domain::operation::APPROVALS_LEVEL;
 
 const OTHER: &str = "https://other.example.org";
 const TIED: &str = "ida changed who can log in through oidc.people";
 
 /// Everyone administers access, except `uma`, who approves one folder. She and `ida` have passwords.
 fn world_with_staff() -> World {
-    let mut world = company().and(members::at_feature_level(APPROVALS_LEVEL));
+    let mut world = company();
     world.establish_all([
         put_policy("basic", vec![rule("identities policies approve", "*")]),
         put_policy("reviewers", vec![rule("approve", "db/*")]),

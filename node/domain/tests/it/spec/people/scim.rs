@@ -8,7 +8,6 @@ use node_domain::areas::offboarding::{self, ActionKind, Item, ItemKind, Offboard
 use node_domain::areas::scim::{AttributeChange, Email, ScimCommand, ScimId, TextField, UserWrite};
 use node_domain::areas::{Area, AreaEvent, AreaRow};
 use node_domain::decide::after_restore::{AfterRestore, Restore};
-use node_domain::operation::NEWEST_LEVEL;
 use node_domain::state::StateRow;
 use node_domain::{Event, limits};
 use proto_record::codec::{self, Kind};
@@ -18,7 +17,6 @@ const BOB: &str = "jwt/oidc.people/00ubob";
 pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let asked = |request: Request| {
         Sample::Asked(Box::new(|world| {
-            members::at_feature_level(NEWEST_LEVEL)(world);
             world.establish_all([enable("jwt", "provider")]);
             request(world)
         }))
@@ -268,7 +266,7 @@ fn the_bytes_of_scim_events_and_rows_never_change() {
 
 /// Ana and Bob have logged in, and `okta` holds the SCIM token.
 fn with_scim() -> World {
-    let world = company().and(members::at_feature_level(NEWEST_LEVEL)).and(done(enable("oidc", "okta")));
+    let world = company().and(done(enable("oidc", "okta")));
     world.when("nobody", sso("ana")).when("nobody", sso("bob")).then_is_done()
 }
 

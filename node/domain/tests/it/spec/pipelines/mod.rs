@@ -89,10 +89,7 @@ pub(super) fn shop_pipeline() -> Pipeline {
 }
 
 fn ask(command: PipelinesCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(Operation::PipelinePut.level())(world);
-        Command::Area(Box::new(AreaCommand::Pipelines(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Pipelines(command))))
 }
 
 pub(super) fn put_pipeline(pipeline: Pipeline) -> Request {

@@ -156,7 +156,7 @@ fn a_retry_and_a_snapshot_fail_only_by_what_happens_after_the_do_phase() {
 #[test]
 fn only_a_caller_who_could_take_an_action_everywhere_may_allow_it() {
     let allow_action = |action| set_pdca(PdcaChange { allow: [action].into(), ..PdcaChange::default() });
-    let world = given([at_posture_level(), granted("ana", "governance", "pdca/*"), granted_in(HOME, "ana", "update", "*")]);
+    let world = given([granted("ana", "governance", "pdca/*"), granted_in(HOME, "ana", "update", "*")]);
     for action in Action::ALL {
         assert!(world.clone().when("ana", allow_action(*action)).rejection().is_denial(), "{action:?}");
         assert!(
@@ -177,22 +177,22 @@ fn only_a_caller_who_could_take_an_action_everywhere_may_allow_it() {
 
 #[test]
 fn phases_are_recorded_in_order_and_a_repeated_plan_opens_no_second_cycle() {
-    let outcome = given([at_posture_level()]).when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()));
+    let outcome = given([]).when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()));
     let id = newest_cycle(&outcome.world).id;
     let outcome = outcome
         .when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()))
         .then_answers(CommandReply::Written { version: id, expires: None });
-    let mut world = outcome.when("root", pdca_act()).then_fails_with("is at phase plan, not the phase before act");
+    let mut world = outcome.when("root", pdca_act()).then_fails_with("is phase plan, but must be the phase before act");
     for (request, word) in [(pdca_do(&[]), "do"), (pdca_check(), "check"), (pdca_check(), "check"), (pdca_act(), "act")] {
         world = world.when("root", request).then_records([&format!("pdca.{word} - pdca/cycles/{id} done")]).world;
     }
-    let world = world.when("root", pdca_do(&[])).then_fails_with("is at phase act");
+    let world = world.when("root", pdca_do(&[])).then_fails_with("is phase act");
     assert_eq!(world.state.areas().posture.cycles().len(), 1);
 }
 
 #[test]
 fn a_scheduled_cycle_starts_once_per_interval_as_a_dry_run_however_many_others_run() {
-    let world = given([at_posture_level()]).when("root", scheduled_plan()).then_fails_with("no cycle is due");
+    let world = given([]).when("root", scheduled_plan()).then_fails_with("no cycle is due");
     let mut world =
         world.and(done(set_pdca(PdcaChange { every_ms: Some(DAY_MS), ..PdcaChange::default() }))).and(done(scheduled_plan()));
     assert!(newest_cycle(&world).is_dry_run);

@@ -69,16 +69,12 @@ fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
     })
 }
 
-fn at_posture_level() -> Fact {
-    members::at_feature_level(Operation::PostureReport.level())
-}
-
 fn days_later(count: u64) -> Fact {
     later_ms(count * DAY_MS)
 }
 
 pub(super) fn ask(command: PostureCommand) -> Request {
-    after([at_posture_level()], Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command)))))
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command))))
 }
 
 fn system_command(command: PostureSystemCommand) -> Command {
@@ -87,7 +83,7 @@ fn system_command(command: PostureSystemCommand) -> Command {
 
 /// A person has written a password.
 fn password_written(secret_path: &'static str) -> Fact {
-    done(after([at_posture_level()], put_about(secret_path, of_type(SecretType::Password))))
+    done(put_about(secret_path, of_type(SecretType::Password)))
 }
 
 /// A password was written by `put --generate`.

@@ -91,16 +91,11 @@ pub(super) fn with_actions(actions: &[Action]) -> RuleChange {
 }
 
 fn ask(command: ProtectionCommand) -> Request {
-    after(
-        [members::at_feature_level(Operation::DetectionSet.level())],
-        Box::new(|_| Command::Area(Box::new(AreaCommand::Protection(command)))),
-    )
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Protection(command))))
 }
 
 fn system_command(step: impl FnOnce(&World) -> ProtectionSystemCommand + 'static) -> Request {
-    let command: Request =
-        Box::new(|world| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Protection(step(world))))));
-    after([members::at_feature_level(Operation::DetectionSet.level())], command)
+    Box::new(|world| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Protection(step(world))))))
 }
 
 pub(super) fn set(rule: RuleKind, change: RuleChange) -> Request {

@@ -109,13 +109,6 @@ fn a_proxy_is_shown_to_those_who_may_use_or_manage_it() {
 }
 
 #[test]
-fn proxies_wait_until_every_member_has_their_level() {
-    let command = put_proxy(KEY, settings())(&mut given([]));
-    let outcome = given([members::at_feature_level(PROXIES_LEVEL - 1), added(KEY, 1)]).when("root", Box::new(|_| command));
-    assert!(outcome.answer.is_err() && outcome.decision.events[0].operation().level() < PROXIES_LEVEL);
-}
-
-#[test]
 fn one_environment_cannot_take_the_reserve_of_proxies() {
     let mut world = given([added(KEY, 1)]).without_invariant_checks();
     let count = limits::unreserved(limits::PROXIES_MAX);

@@ -17,7 +17,7 @@ use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::command::SystemCommand;
 use node_domain::decide::ProxyCall;
 use node_domain::ids::IdentityName;
-use node_domain::operation::{Operation, PROXIES_LEVEL};
+use node_domain::operation::Operation;
 use node_domain::{Command, CommandReply};
 
 const KEY: &str = "ai/key";
@@ -80,10 +80,7 @@ fn name(text: &str) -> IdentityName {
 }
 
 fn ask(command: ProxiesCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(PROXIES_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Proxies(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Proxies(command))))
 }
 
 pub(super) fn put_proxy(secret: &str, settings: ProxySettings) -> Request {

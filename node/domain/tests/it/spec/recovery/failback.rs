@@ -3,7 +3,6 @@
 //! Here, a *promotion* makes a standby take over from the primary.
 
 use super::*;
-use node_domain::operation::STANDBY_LEVEL;
 use node_domain::recovery::{Branch, ChainPoint, Failover};
 
 pub(super) fn promotion() -> RecoveryEvent {
@@ -19,7 +18,6 @@ pub(crate) fn branch(node: u64, term: u64, index: u64) -> Branch {
 /// A request to a cluster whose standbys were promoted.
 pub(crate) fn promoted(request: Request) -> Request {
     Box::new(move |world| {
-        members::at_feature_level(STANDBY_LEVEL)(world);
         if world.state.recovery().failbacks().is_empty() {
             *world =
                 std::mem::replace(world, super::super::world::uninitialized_world()).recorded(vec![Event::Recovery(promotion())]);

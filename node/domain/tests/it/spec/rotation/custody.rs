@@ -7,7 +7,6 @@
 use super::*;
 use node_domain::areas::posture::Stage;
 use node_domain::decide::{Custody, Origin, Pin, Trigger};
-use node_domain::operation::NEWEST_LEVEL;
 
 const KEY: &str = "rds/key";
 const DAILY: When = When::Every(DAY_MS);
@@ -238,7 +237,7 @@ fn is_requested(world: &World) -> bool {
 
 /// A person has written a password, and then these facts hold.
 fn with<const N: usize>(facts: [Fact; N]) -> World {
-    let world = given([members::at_feature_level(NEWEST_LEVEL), done(put_about(KEY, of_type(SecretType::Password)))]);
+    let world = given([done(put_about(KEY, of_type(SecretType::Password)))]);
     facts.into_iter().fold(world, World::and)
 }
 

@@ -2,14 +2,10 @@
 
 use super::*;
 use node_domain::CommandReply;
-use node_domain::operation::EMERGENCIES_LEVEL;
 
 /// Sets the number of approvals that an emergency rotation requires.
 fn require_approvals(approvals: u32) -> Request {
-    Box::new(move |world| {
-        members::at_feature_level(EMERGENCIES_LEVEL)(world);
-        command(RotationCommand::SetApprovals { environment: environment(HOME), approvals })
-    })
+    Box::new(move |_| command(RotationCommand::SetApprovals { environment: environment(HOME), approvals }))
 }
 
 fn emergency(at: &str) -> Request {
@@ -133,11 +129,11 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
 #[test]
 fn a_change_of_a_secret_voids_the_approvals_of_its_emergency_rotation() {
     let people = [granted("ana", "update", "db/*"), granted("bob", "approve", "db/*")];
-    let world = given([done(require_approvals(2)), added("db/a", 1), added("db/other", 1), daily("db/a")]);
+    let world = given_at(18, [done(require_approvals(2)), added("db/a", 1), added("db/other", 1), daily("db/a")]);
     let asked = people.into_iter().fold(world, World::and).when("ana", emergency("db/a"));
     let id = newest(&asked.world);
     let before_upgrade = asked.when("bob", approve(id)).then_is_done();
-    let world = before_upgrade.clone().and(members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL));
+    let world = before_upgrade.clone().migrated();
     let approvals = |world: World| {
         world.state.rotation().environment(&environment(HOME)).emergencies.get(&id).map(|pending| pending.approved_by.len())
     };
@@ -147,13 +143,13 @@ fn a_change_of_a_secret_voids_the_approvals_of_its_emergency_rotation() {
     for unrelated in [done(put("db/other")), daily("db/other"), done(read("db/a"))] {
         assert_eq!(approvals(world.clone().and(unrelated)), Some(1));
     }
-    assert_eq!(approvals(before_upgrade.and(done(put("db/a")))), Some(1), "older members keep the approval");
+    assert_eq!(approvals(before_upgrade.and(done(put("db/a")))), Some(1), "an old log keeps the approval");
 }
 
 #[test]
 fn an_emergency_rotation_does_not_pass_to_the_next_secret_at_its_path() {
     let folder = put_schedule(Schedule { target: Target::Folder("db/".into()), ..on_request("db/a") });
-    let world = given([members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL), done(require_approvals(1))]);
+    let world = given([done(require_approvals(1))]);
     let world = world.and(added("db/a", 1)).and(done(ask(folder))).when("root", emergency("db/a")).then_is_done();
     let pending = |world: &World| world.state.rotation().environment(&environment(HOME)).emergencies.len();
     assert_eq!(pending(&world), 1);
@@ -178,7 +174,7 @@ fn a_normal_rotation_cannot_replace_an_emergency_rotation() {
         let paths = vec![path("db/a")];
         ask(RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false })
     };
-    let expected_message = "db/a is at in an emergency rotation, not done with it first: a normal rotation would keep the old value valid for \
+    let expected_message = "db/a is in an emergency rotation, but must be done with it first: a normal rotation would keep the old value valid for \
          longer";
     let requested = given([added("db/a", 1), daily_with_target("db/a")]).when("root", emergency("db/a")).then_is_done();
     let refused = requested.when("root", normal_rotation()).then_refuses(expected_message);
@@ -210,7 +206,7 @@ fn approvals_of_promotions_and_of_emergencies_are_set_by_one_record_or_not_at_al
         let home = environment(HOME);
         (world.state.guard().settings.get(&home).approvals, world.state.rotation().environment(&home).approvals)
     };
-    let world = given([members::at_feature_level(EMERGENCIES_LEVEL), granted("ana", "governance", "*")]);
+    let world = given([granted("ana", "governance", "*")]);
     let before = needed(&world);
     let refused = world.when("ana", set(3, 1000));
     assert!(refused.answer.is_err());

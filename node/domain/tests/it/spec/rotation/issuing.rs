@@ -1,7 +1,6 @@
 //! What the log accepts for a target that issues keys. The order of the steps is in `model_check::issuing`.
 
 use super::*;
-use node_domain::operation::ISSUED_KEYS_LEVEL;
 use node_domain::rotation::KeyLedger;
 
 const AT: &str = "vendor-key";
@@ -13,8 +12,8 @@ fn put_issuer(kind: SystemKind) -> RotationCommand {
     RotationCommand::PutConnection { environment: environment(HOME), connection }
 }
 
-fn connected(level: u32) -> World {
-    given([members::at_feature_level(level), added("vendor-admin", 1), added(AT, 1)])
+fn connected() -> World {
+    given([added("vendor-admin", 1), added(AT, 1)])
 }
 
 pub(super) fn ledger() -> KeyLedger {
@@ -38,7 +37,6 @@ pub(crate) fn revoked() -> Request {
 /// A rotation through a key webhook has begun, and has requested nothing yet.
 pub(crate) fn begun(request: Request) -> Request {
     Box::new(|world| {
-        members::at_feature_level(ISSUED_KEYS_LEVEL)(world);
         let connect = ask(put_issuer(SystemKind::KeyWebhook));
         world.establish_all([put("vendor-admin"), put(AT), connect, ask(put_schedule(schedule_with_target(of(AT))))]);
         let mut command = begin(AT, "unused")(world);
@@ -56,18 +54,15 @@ fn stored_ledger(world: &World) -> KeyLedger {
 }
 
 #[test]
-fn a_key_issuing_connection_needs_its_feature_level_and_cannot_change_kind() {
+fn a_key_issuing_connection_cannot_change_kind() {
     let put = |kind| ask(put_issuer(kind));
-    let early = connected(ISSUED_KEYS_LEVEL - 1).when("root", put(SystemKind::AwsIam));
-    assert!(early.rejection().to_string().contains("a connection that issues keys"));
-    let asked =
-        connected(ISSUED_KEYS_LEVEL).when("root", put(SystemKind::AwsIam)).then_is_done().when("root", put(SystemKind::Webhook));
+    let asked = connected().when("root", put(SystemKind::AwsIam)).then_is_done().when("root", put(SystemKind::Webhook));
     asked.then_refuses("connection orders-db cannot change from aws-iam to webhook: delete it first, or use another name");
 }
 
 #[test]
 fn schedule_options_that_an_issuing_target_would_ignore_are_refused() {
-    let world = connected(ISSUED_KEYS_LEVEL).when("root", ask(put_issuer(SystemKind::AwsIam))).then_is_done();
+    let world = connected().when("root", ask(put_issuer(SystemKind::AwsIam))).then_is_done();
     let cases = [
         (schedule_with_target(of(AT)), "name its IAM user"),
         (Schedule { strategy: Strategy::TwoUsers, ..schedule_with_target(of(AT)) }, "use the strategy graceful"),

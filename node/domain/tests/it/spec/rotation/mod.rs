@@ -17,7 +17,6 @@ use super::*;
 use node_domain::command::SystemCommand;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{ConnectionName, Stamp};
-use node_domain::operation::{ROTATION_CANCEL_LEVEL, ROTATION_LEVEL};
 use node_domain::rotation::{
     Account, Alphabet, Connection, Generator, GeneratorKind, Phase, RotationCause, RotationCommand, RotationSystemCommand, Run,
     RunStart, RunStep, Schedule, Strategy, SystemKind, SystemTls, Target, TargetBinding, When,
@@ -31,16 +30,8 @@ fn command(command: RotationCommand) -> Command {
     Command::Rotation(Box::new(command))
 }
 
-/// Raises the cluster to the feature level of rotation before the request.
-pub(crate) fn at_rotation_level(request: Request) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(ROTATION_LEVEL)(world);
-        request(world)
-    })
-}
-
 pub(crate) fn ask(asked: RotationCommand) -> Request {
-    at_rotation_level(Box::new(|_| command(asked)))
+    Box::new(|_| command(asked))
 }
 
 fn connection_name() -> ConnectionName {
@@ -193,15 +184,6 @@ pub(crate) fn with_running_rotation(request: Request) -> Request {
         }
         request(world)
     })
-}
-
-#[test]
-fn rotation_commands_are_refused_below_their_feature_level() {
-    let asked = given([added("db/a", 1)]).when("root", Box::new(|_| command(put_schedule(schedule(of("db/a"), When::Never)))));
-    let asked = asked.then_records(["environment.set production db/a refused"]);
-    asked.then_refuses(
-        "the cluster is at feature level 0, not 3, which schedule.put needs: let every node run this release first",
-    );
 }
 
 #[test]
@@ -446,7 +428,7 @@ fn an_expired_value_stays_readable_while_its_rotation_is_running() {
 
 #[test]
 fn the_value_of_a_cancelled_rotation_is_kept_until_the_next_rotation_begins() {
-    let world = given([members::at_feature_level(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
+    let world = given([added("db/a", 1), daily_with_target("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
     let world = world.when("root", cancel).then_records(["rotation.cancel production db/a done"]).then_is_done();
@@ -463,7 +445,7 @@ fn the_value_of_a_cancelled_rotation_is_kept_until_the_next_rotation_begins() {
 
 #[test]
 fn a_rotation_requested_during_a_rollback_of_the_target_runs_afterwards() {
-    let world = given([members::at_feature_level(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
+    let world = given([added("db/a", 1), daily_with_target("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let ended = |world: World| {
         let reason = "a laptop is gone".into();
@@ -502,7 +484,8 @@ fn a_key_cannot_be_retired_while_it_encrypts_a_pending_value() {
         keys::system_command(retired)
     };
     let asked = world.when("nobody", retire());
-    let asked = asked.then_refuses("the data encrypted with v1 of the key of production is at a pending rotated value, not none");
+    let asked =
+        asked.then_refuses("the data encrypted with v1 of the key of production is a pending rotated value, but must be none");
     let cancelled = asked.when("root", ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") }));
     cancelled.when("nobody", step("db/a", RunStep::Undone)).when("nobody", retire()).then_is_done();
 }
@@ -528,7 +511,7 @@ fn after_a_restore_rotation_targets_are_paused_until_an_operator_resumes_them() 
 fn a_connection_in_use_cannot_be_deleted() {
     let delete = || ask(RotationCommand::DeleteConnection { environment: environment(HOME), name: connection_name() });
     let asked = given([added("db/a", 1), daily_with_target("db/a")]).when("root", delete());
-    let asked = asked.then_refuses("connection orders-db is at in use by the rotation schedule for db/a, not unused");
+    let asked = asked.then_refuses("connection orders-db is in use by the rotation schedule for db/a, but must be unused");
     let gone = ask(RotationCommand::DeleteSchedule { environment: environment(HOME), target: of("db/a") });
     asked.when("root", gone).when("root", delete()).then_is_done();
 }

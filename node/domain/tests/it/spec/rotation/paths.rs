@@ -12,7 +12,7 @@ fn folder(name: &str) -> Target {
 fn a_secret_cannot_be_moved_away_from_its_own_schedule_or_its_rotation_target() {
     let message = |to| {
         format!(
-            "db/a is at in use by a rotation schedule, not unused before it can be moved: first give {to} the same schedule, or \
+            "db/a is in use by a rotation schedule, but must be unused before it can be moved: first give {to} the same schedule, or \
              delete this one"
         )
     };
@@ -42,7 +42,7 @@ fn an_admin_secret_cannot_be_moved_or_rotated_without_updating_its_target() {
     let alone = |target| schedule(target, When::Every(DAY_MS));
     assert!(locks_out(alone(folder("db/")), "db/admin") && locks_out(alone(of("db/admin")), "db/admin"));
     assert!(!locks_out(schedule_with_target(folder("db/")), "db/admin") && !locks_out(alone(folder("db/")), "db/a"));
-    let message = "db/admin is at in use by a connection, not unused before it can be moved: copy it to admin, and set that as the \
+    let message = "db/admin is in use by a connection, but must be unused before it can be moved: copy it to admin, and set that as the \
          connection's admin secret";
     world.when("root", rename("db/admin", "admin")).then_refuses(message);
 }

@@ -153,10 +153,7 @@ fn rds_route() -> Route {
 }
 
 fn ask(command: StoresCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(Operation::StorePut.level())(world);
-        Command::Area(Box::new(AreaCommand::Stores(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Stores(command))))
 }
 
 pub(super) fn put_store(store: Store) -> Request {

@@ -6,7 +6,6 @@ mod reviewers;
 
 use super::*;
 use node_domain::areas::reviews::ReviewsCommand;
-use node_domain::operation::NEWEST_LEVEL;
 use node_domain::review::EntryState;
 
 /// The audit log masks role ids with zeros, and the invariants compare its records with the events.
@@ -39,7 +38,7 @@ pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Ve
 /// An open review of `ana`, `ben` and `cat`, who are logged in.
 fn team() -> World {
     let admin = rule("read list create update identities tokens policies audit", "*");
-    let mut world = company().and(members::at_feature_level(NEWEST_LEVEL));
+    let mut world = company();
     world.establish_all([put_policy("admin", vec![admin]), create_user("ana", &["admin", "basic", "db"])]);
     let facts = [
         logged_in("ana"),
@@ -58,10 +57,7 @@ fn reviewed_team() -> World {
 }
 
 fn ask(command: ReviewsCommand) -> Request {
-    Box::new(|world| {
-        members::at_feature_level(NEWEST_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Reviews(command)))
-    })
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Reviews(command))))
 }
 
 fn start() -> Request {
