@@ -6,7 +6,6 @@ use super::network::Network;
 use super::rng;
 use super::simulator::Simulator;
 use chaos_history::{Call, Expect};
-use node_domain::operation::FINAL_ANSWERS_LEVEL;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -27,9 +26,8 @@ struct LateAttempt {
 
 impl Simulator {
     pub(super) fn maybe_delay_attempt(&mut self) {
-        let is_supported = self.cluster.up().iter().any(|(_, node)| node.level() >= FINAL_ANSWERS_LEVEL);
         let leader = self.leaders.values().copied().flatten().next();
-        let Some(leader) = leader.filter(|_| is_supported && rng::percent_chance(FREQUENCY_PERCENT)) else { return };
+        let Some(leader) = leader.filter(|_| rng::percent_chance(FREQUENCY_PERCENT)) else { return };
         let delayed = match rng::in_range(1..=5) {
             1..=2 => Call::Delete,
             3..=4 => self.new_put(Expect::Version(1)),

@@ -3,28 +3,15 @@
 
 use crate::ids::Stamp;
 use crate::limits;
-use crate::operation::{ACL_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::record::{AuditTarget, RecordContext, Rows};
 use crate::stored::levels;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// From this feature level on, recently used versions are exempt from pruning. Older builds do not support gaps between versions.
-pub const PRUNE_GRACE_LEVEL: u32 = 2;
-
-/// From this feature level on, no data from a sealed environment can be unwrapped. Older builds enforce that only for secrets.
-pub const WRAP_SOURCES_LEVEL: u32 = 5;
-
-/// From this feature level on, queries for who has read what are recorded as operations of their own. Below it, they are recorded
-/// as ordinary journal searches.
-pub const READERS_LEVEL: u32 = 3;
-
 /// The ids of read nodes: members that never vote, and choose a new id at each start.
 pub const READ_NODE_IDS: Range<u64> = 9_000_000_000..10_000_000_000;
-
-/// From this feature level on, all members accept the certificate of read nodes.
-pub const READ_NODES_LEVEL: u32 = ACL_LEVEL;
 
 /// An event in the replicated log. New variants are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

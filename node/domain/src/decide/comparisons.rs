@@ -104,21 +104,6 @@ impl State {
         let others = self.secrets_with(fingerprint).filter(move |(_, name)| **name != own);
         others.filter_map(move |(id, name)| Some((name, &**self.environments.get(name)?.secret_by_id(id)?)))
     }
-
-    /// The record of a use of a value.
-    pub(crate) fn use_record(&self, environment: &EnvironmentName, secret: &Secret, version: u64, usage: ValueUse) -> Event {
-        if usage == ValueUse::Confirmed {
-            return read_record(environment, secret, version);
-        }
-        let is_promoted = usage == ValueUse::Promoted;
-        Event::SecretCompared {
-            environment: environment.clone(),
-            path: secret.path.clone(),
-            secret: secret.id,
-            version,
-            is_promoted,
-        }
-    }
 }
 
 impl RequestContext<'_> {
@@ -131,4 +116,13 @@ impl RequestContext<'_> {
             && requester
                 .is_none_or(|name| self.state.could_access(name, Capability::Read, environment, &[path], self.context.stamp))
     }
+}
+
+/// The record of a use of a value.
+pub(super) fn use_record(environment: &EnvironmentName, secret: &Secret, version: u64, usage: ValueUse) -> Event {
+    if usage == ValueUse::Confirmed {
+        return read_record(environment, secret, version);
+    }
+    let is_promoted = usage == ValueUse::Promoted;
+    Event::SecretCompared { environment: environment.clone(), path: secret.path.clone(), secret: secret.id, version, is_promoted }
 }

@@ -199,7 +199,7 @@ impl RequestContext<'_> {
         } else {
             self.grant_denied("policy", first.as_str())
         };
-        Err(denial.with_detail(&self.grant_hint(to, &missing, flags)))
+        Err(denial.with_detail(&Self::grant_hint(to, &missing, flags)))
     }
 
     /// Which policies the caller may grant: their own, and Vault policies in a request that Vault would let grant them.

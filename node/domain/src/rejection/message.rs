@@ -1,7 +1,7 @@
 //! The messages of rejections that have no entry in the table of reasons. Their wording may change.
 
 use super::Rejection;
-use crate::stored::rejections::{recognize, with_readable_ttl};
+use crate::stored::rejections::recognize;
 use proto_reason::format_time;
 use std::fmt;
 
@@ -35,7 +35,7 @@ fn message(rejection: &Rejection) -> String {
             format_time(*at_ms)
         ),
         Rejection::AgainstRule { path, environment, rule, why } => {
-            format!("rule {rule} refuses the value of {path} in {environment}: {}", with_readable_ttl(why))
+            format!("rule {rule} refuses the value of {path} in {environment}: {why}")
         }
         Rejection::RulesMoved { path, rules } => format!("the rules for {path} have changed at record {}: try again", rules.0),
         Rejection::ApprovalRequired { action, rule, advice } => format!("{action} requires approval ({rule}): {advice}"),

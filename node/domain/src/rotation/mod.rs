@@ -42,7 +42,5 @@ pub use issued_keys::{KeyAction, KeyFacts, KeyList, KeyTestResult, KeyValue, Obs
 pub use ledger::{KeyLedger, ListedKey};
 pub use run::{Account, Phase, RotationCause, Run, RunStart, RunStep};
 pub use saga::{Action, SecretFacts, TargetObservations, WhichPassword, next_action};
-pub use schedule::{
-    Alphabet, EXPLICIT_ALPHABET_LEVEL, Generator, GeneratorKind, Schedule, Strategy, Target, TargetBinding, When, Window,
-};
+pub use schedule::{Alphabet, Generator, GeneratorKind, Schedule, Strategy, Target, TargetBinding, When, Window};
 pub use state::{RotationRow, RotationState};

@@ -112,9 +112,6 @@ words! {
     }
 }
 
-/// From this feature level on, a schedule records that it named the default alphabet.
-pub const EXPLICIT_ALPHABET_LEVEL: u32 = 19;
-
 /// The characters of a generated token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Alphabet {

@@ -3,19 +3,9 @@
 use super::State;
 use crate::areas::entities::{Entity, EntryAndBody};
 use crate::ids::{PolicyName, PrincipalName, Stamp};
-use crate::operation::ACL_LEVEL;
-use crate::rejection::Rejection;
 use crate::token::Token;
 
 impl State {
-    /// Refuses `what` while a member runs a release without external groups and the native API for them.
-    ///
-    /// # Errors
-    /// A conflict that names the feature level.
-    pub fn check_groups_level(&self, what: &str) -> Result<(), Rejection> {
-        self.check_feature(ACL_LEVEL, what)
-    }
-
     /// The entity of the login that issued the token. A token created by another token has none, unless its creator named an
     /// entity alias.
     #[must_use]

@@ -1,8 +1,6 @@
 //! Rejections as releases up to 0.5.0 know them: a few variants whose texts say which reason it is.
 //!
-//! They are in old logs and audit records. They are also what members exchange and record below
-//! [`REASONS_LEVEL`](crate::rejection::REASONS_LEVEL), where an older member may read the texts. Only this module reads them, and they never
-//! change.
+//! They are in old logs and audit records. Only this module reads them, and they never change.
 
 use crate::limits::TOKEN_POLICIES_MAX;
 use crate::rejection::Rejection;
@@ -63,8 +61,8 @@ pub(crate) fn audit_text(rejection: &Rejection) -> String {
     }
 }
 
-/// The rejection that 0.5.0 has for this reason. A reason that it does not know keeps its kind and its message.
-pub(crate) fn to_released(reason: &Reason) -> Rejection {
+/// The form that gives a bare reason its audit text. A reason that it does not know keeps its kind and its message.
+fn to_released(reason: &Reason) -> Rejection {
     let not_readable = |path: &str, version: &u64, state: &str, hint: &str| Rejection::NotReadable {
         path: path.to_owned(),
         version: *version,
@@ -205,12 +203,6 @@ pub(crate) fn released_noun(kind: ObjectKind) -> String {
 fn object_kind(noun: &str) -> Option<ObjectKind> {
     let irregular = IRREGULAR_NOUNS.iter().find(|(_, known)| *known == noun).map(|(kind, _)| *kind);
     irregular.or_else(|| ObjectKind::parse(&noun.replace(' ', "-")).filter(|kind| released_noun(*kind) == noun))
-}
-
-/// Rewrites the duration in an older leader's refusal of a TTL, which is in milliseconds.
-pub(crate) fn with_readable_ttl(why: &str) -> String {
-    let ms = between(why, "a version may be valid for ", " ms at most").and_then(|(ms, _)| ms.parse().ok());
-    ms.map_or_else(|| why.to_owned(), |ms| format!("a version may be valid for {} at most", proto_time::duration::exact(ms)))
 }
 
 fn recognize_denial(access: Access, why: &str) -> Option<Reason> {

@@ -9,9 +9,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// From this feature level on, a workload approves only with an admission, and unlinked logins stay one person.
-pub const ADMISSIONS_LEVEL: u32 = 19;
-
 /// A source of tokens that do not show which person uses them. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Workload {
@@ -51,7 +48,7 @@ pub enum AdmissionSource {
     Confirmation,
     /// The root token gave it the permission to approve.
     RootDefinition,
-    /// It could approve when the cluster reached [`ADMISSIONS_LEVEL`].
+    /// It could approve when the cluster was migrated to a release with admissions.
     Upgrade,
 }
 

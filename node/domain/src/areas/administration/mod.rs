@@ -10,7 +10,7 @@ mod command;
 mod grantee;
 mod state;
 
-pub use admission::{ADMISSIONS_LEVEL, Admission, AdmissionSource, Workload};
+pub use admission::{Admission, AdmissionSource, Workload};
 pub use change::{AdminChange, AdminRequest, PolicyEdit, PolicyGrant, PolicyRemoval};
 pub use command::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand};
 pub use grantee::Grantee;
@@ -23,5 +23,3 @@ pub const DELEGATION_TTL_MS: u64 = DAY_MS;
 pub const TEMPORARY_GRANT_MS_MAX: u64 = 366 * DAY_MS;
 /// The maximum number of concurrent temporary grants and delegations. Each policy of a grant is counted separately.
 pub const EXPIRING_GRANTS_MAX: usize = 4_096;
-/// From this feature level on, a temporary grant can be ended early.
-pub const END_GRANT_LEVEL: u32 = 19;

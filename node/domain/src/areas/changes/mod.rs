@@ -16,8 +16,3 @@ pub use item::{ChangeItem, PreparedItem, ReviewedState, Step};
 pub use request::{Change, ChangeRequest, ChangeStatus, Closure, Outcome, ProposingLogin, RequestStep};
 pub use rule::{ChangeRule, Exception};
 pub use state::{Changes, ChangesRow};
-
-/// From this feature level on, a rule can have requests applied with their last approval.
-pub const AUTO_APPLY_LEVEL: u32 = 19;
-/// From this feature level on, a request that was evicted from the state can be read from its audit records.
-pub const EVICTED_REQUESTS_LEVEL: u32 = 19;

@@ -1,7 +1,7 @@
 //! Identifiers of secret values, the principals who know them, and the causes of exposure.
 
 use crate::ids::{ConnectionName, PrincipalName, Revision, SecretId, Stamp};
-use crate::operation::{CREDENTIALS_LEVEL, MAINTENANCE_LEVEL, Operation};
+use crate::operation::Operation;
 use crate::rejection::Rejection;
 use crate::secret::Version;
 use serde::{Deserialize, Serialize};
@@ -160,11 +160,6 @@ impl ExposureCause {
     /// Whether another report cancels a sign-off. A value may leak again, but a person leaves only once.
     pub(crate) fn reopens(&self) -> bool {
         matches!(self, Self::Leak | Self::Emergency | Self::Compromised(_))
-    }
-
-    /// The feature level from which cluster members can decode this cause.
-    pub(crate) fn level(&self) -> u32 {
-        if *self == Self::Emergency { CREDENTIALS_LEVEL } else { MAINTENANCE_LEVEL }
     }
 
     /// Returns a human-readable explanation. `label` formats a principal.

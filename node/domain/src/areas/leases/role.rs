@@ -66,13 +66,6 @@ impl CredsRole {
         self.rights_of == "GRANT" || self.rights_of.starts_with("GRANT ")
     }
 
-    /// Whether it uses a feature that releases below feature level 8 reject.
-    #[must_use]
-    pub fn needs_acl_level(&self) -> bool {
-        self.name.as_str().len() > limits::IDENTITY_NAME_BYTES_MAX
-            || (self.uses_statements() && self.statements().any(sets_default))
-    }
-
     fn statements(&self) -> impl Iterator<Item = &str> {
         self.rights_of.split(';').map(str::trim).filter(|statement| !statement.is_empty() && *statement != "GRANT")
     }

@@ -6,7 +6,7 @@ use crate::areas::AreaCommand;
 use crate::areas::changes::{Change, ChangesCommand};
 use crate::command::{Command, TransactChange, TransactItem};
 use crate::decide::RequestContext;
-use crate::decide::comparisons::ValueUse;
+use crate::decide::comparisons::{ValueUse, use_record};
 use crate::event::Event;
 use crate::guard::{GuardCommand, Reuse, ValueRule};
 use crate::ids::{EnvironmentName, SecretPath};
@@ -39,7 +39,7 @@ impl RequestContext<'_> {
         let reason = format!(", and the value rule {} inspects the value stored there", rule.name);
         let admitted = self.gate().admit(environment, &secret.path).map_err(|rejection| rejection.with_detail(&reason))?;
         let can_confirm = self.state.guard.rules.rules_for(environment, to, kind).any(|rule| matches_content(rule));
-        Ok(Some(self.state.use_record(environment, admitted.secret, version, ValueUse::of_comparison(can_confirm))))
+        Ok(Some(use_record(environment, admitted.secret, version, ValueUse::of_comparison(can_confirm))))
     }
 }
 
@@ -78,7 +78,7 @@ fn confirmed_copies(
         && sealed.checked.as_ref().is_none_or(|checked| checked.broken.is_none());
     let Some(fingerprint) = sealed.reuse.whole().filter(|_| is_confirmed) else { return Vec::new() };
     let copies = state.copies_in_other_environments(fingerprint, environment).take(CONFIRMED_COPIES_MAX);
-    copies.map(|(name, secret)| state.use_record(name, secret, secret.newest, ValueUse::Confirmed)).collect()
+    copies.map(|(name, secret)| use_record(name, secret, secret.newest, ValueUse::Confirmed)).collect()
 }
 
 /// Like `confirmed_copies`, for the writes of a transaction.
@@ -99,7 +99,7 @@ fn confirmed_in_transaction(
 pub(crate) fn inspection_reads(state: &State, command: &Command, rejection: &Rejection) -> Vec<Event> {
     let read = |environment, path, version: Option<u64>| {
         let secret = state.environment(environment).ok()?.secret(path).ok()?;
-        Some(state.use_record(environment, secret, version.unwrap_or(secret.newest), refused_use(state, rejection)))
+        Some(use_record(environment, secret, version.unwrap_or(secret.newest), refused_use(state, rejection)))
     };
     let record = match command {
         Command::Put { environment, path, sealed, patch, .. } => {
@@ -152,7 +152,7 @@ fn promotion_reads(state: &State, id: u64, rejection: &Rejection) -> Vec<Event> 
     let refused = plan.items.iter().position(|item| item.to.as_str() == path).map_or(0, |at| at + 1);
     let reads = plan.items[..refused].iter().filter_map(|item| {
         let secret = state.environment(&plan.from).ok()?.secret(&item.from).ok()?;
-        Some(state.use_record(&plan.from, secret, item.from_version, refused_use(state, rejection)))
+        Some(use_record(&plan.from, secret, item.from_version, refused_use(state, rejection)))
     });
     reads.collect()
 }

@@ -1,7 +1,7 @@
 //! Decides promotions between environments: plan, approve, reject, cancel and apply.
 
 use super::alerts;
-use crate::decide::comparisons::ValueUse;
+use crate::decide::comparisons::{ValueUse, use_record};
 use crate::decide::secrets::{NewVersion, check_not_expired};
 use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext, quota};
@@ -192,7 +192,7 @@ impl RequestContext<'_> {
     ) -> Result<u64, Rejection> {
         let admitted = self.gate().admit(&plan.from, &item.from)?;
         let source = admitted.secret;
-        events.push(self.state.use_record(&plan.from, source, item.from_version, ValueUse::Promoted));
+        events.push(use_record(&plan.from, source, item.from_version, ValueUse::Promoted));
         let existing = self.state.environment(&plan.to)?.secrets.get(&item.to);
         // A new secret inherits its source's metadata; an existing one keeps its own.
         let metadata = if existing.is_some() { MetadataPatch::default() } else { MetadataPatch::from_metadata(&source.about) };

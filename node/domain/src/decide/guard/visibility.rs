@@ -1,7 +1,7 @@
 //! Controls who sees the diff of a promotion.
 
 use crate::decide::RequestContext;
-use crate::decide::comparisons::ValueUse;
+use crate::decide::comparisons::{ValueUse, use_record};
 use crate::event::Event;
 use crate::guard::{DifferenceKind, Promotion, PromotionItem};
 use crate::ids::EnvironmentName;
@@ -46,7 +46,7 @@ impl RequestContext<'_> {
         let compared = items.filter_map(|item| {
             let existing = self.state.environment(&plan.to).ok()?.secrets.get(&item.to)?;
             let can_confirm = item.difference.can_confirm() && self.is_promoted_already(&plan.from, &plan.to, item) != Some(true);
-            Some(self.state.use_record(&plan.to, existing, item.to_version, ValueUse::of_comparison(can_confirm)))
+            Some(use_record(&plan.to, existing, item.to_version, ValueUse::of_comparison(can_confirm)))
         });
         compared.collect()
     }

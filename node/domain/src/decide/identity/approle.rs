@@ -105,7 +105,7 @@ impl RequestContext<'_> {
     pub(super) fn issue_secret_id(&self, spec: SecretIdSpec) -> DecideResult {
         let SecretIdSpec { machine: name, ttl_ms, uses, terms: options } = spec;
         let machine = self.machine_to_change(&name)?;
-        self.check_secret_id_options(&options, machine)?;
+        check_secret_id_options(&options, machine)?;
         let hash = options.hash;
         // A secret id carries the machine's permissions, so the caller must be allowed to grant them.
         self.check_login_grants(&machine.grants, &machine_principal(&name))?;
@@ -148,27 +148,6 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Done))
     }
 
-    /// Validates a secret id's metadata and networks. Its networks must be within the machine's.
-    fn check_secret_id_options(&self, options: &SecretIdOptions, machine: &Machine) -> Result<(), Rejection> {
-        if let Some(other) = options.networks.iter().find(|network| !is_machine_subnet(network, machine)) {
-            return Err(Rejection::invalid(format!("{other} is not within the networks of machine {}", machine.name)));
-        }
-        let is_long = |text: &String| text.len() > limits::CUSTOM_VALUE_BYTES_MAX;
-        let metadata = &options.metadata;
-        if options.networks.len() > limits::NETWORKS_MAX
-            || metadata.len() > limits::SECRET_ID_METADATA_MAX
-            || metadata.iter().any(|(name, value)| is_long(name) || is_long(value))
-        {
-            return Err(Rejection::Limit(format!(
-                "a secret id has at most {} networks and {} entries of metadata, of {} bytes each",
-                limits::NETWORKS_MAX,
-                limits::SECRET_ID_METADATA_MAX,
-                limits::CUSTOM_VALUE_BYTES_MAX
-            )));
-        }
-        Ok(())
-    }
-
     pub(super) fn list_secret_ids(&self, name: &IdentityName) -> DecideResult {
         self.machine_to_change(name)?;
         let event = Event::Observed { operation: Operation::MachineSecretIds, environment: None, subject: name.to_string() };
@@ -189,4 +168,25 @@ fn tighter_limit(requested: u64, configured: u64) -> u64 {
         (0, bound) | (bound, 0) => bound,
         (requested, configured) => requested.min(configured),
     }
+}
+
+/// Validates a secret id's metadata and networks. Its networks must be within the machine's.
+fn check_secret_id_options(options: &SecretIdOptions, machine: &Machine) -> Result<(), Rejection> {
+    if let Some(other) = options.networks.iter().find(|network| !is_machine_subnet(network, machine)) {
+        return Err(Rejection::invalid(format!("{other} is not within the networks of machine {}", machine.name)));
+    }
+    let is_long = |text: &String| text.len() > limits::CUSTOM_VALUE_BYTES_MAX;
+    let metadata = &options.metadata;
+    if options.networks.len() > limits::NETWORKS_MAX
+        || metadata.len() > limits::SECRET_ID_METADATA_MAX
+        || metadata.iter().any(|(name, value)| is_long(name) || is_long(value))
+    {
+        return Err(Rejection::Limit(format!(
+            "a secret id has at most {} networks and {} entries of metadata, of {} bytes each",
+            limits::NETWORKS_MAX,
+            limits::SECRET_ID_METADATA_MAX,
+            limits::CUSTOM_VALUE_BYTES_MAX
+        )));
+    }
+    Ok(())
 }

@@ -4,7 +4,7 @@
 use super::is_root;
 use super::workload::{Definition, approves, digest};
 use crate::areas::AreaEvent;
-use crate::areas::administration::{ADMISSIONS_LEVEL, AdministrationEvent, Admission, AdmissionSource, Workload};
+use crate::areas::administration::{AdministrationEvent, Admission, AdmissionSource, Workload};
 use crate::areas::changes::{ChangesEvent, Outcome};
 use crate::areas::entities::{Change, EntitiesEvent};
 use crate::areas::pipelines::PipelinesEvent;

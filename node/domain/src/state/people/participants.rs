@@ -8,9 +8,6 @@ use crate::limits;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 
-/// From this feature level on, a stored list of people can refer to a group.
-const GROUP_REFERENCES_LEVEL: u32 = 19;
-
 impl State {
     /// The name itself, if it needs no resolving: it is a user, or a principal with a slash.
     #[must_use]
@@ -27,7 +24,6 @@ impl State {
     /// If the name is unknown or ambiguous, if users can choose it themselves, or if the person has no such login.
     pub fn participants_named(&self, name: &str, qualifies: fn(&Issuer) -> bool) -> Result<Vec<PrincipalName>, Rejection> {
         if let Some(group) = self.group_meant_by(name)? {
-            self.check_group_references()?;
             return Ok(vec![reference_to(group)?]);
         }
         if let Some(exact) = self.exact_login(name) {
@@ -43,11 +39,6 @@ impl State {
             )));
         }
         Ok(found)
-    }
-
-    /// Refuses a reference to a group while an older member would take it for a principal.
-    pub(crate) fn check_group_references(&self) -> Result<(), Rejection> {
-        self.check_feature(GROUP_REFERENCES_LEVEL, "a group in a list of people")
     }
 
     /// The group that a name stands for. Without `group:`, a person with that name comes first.

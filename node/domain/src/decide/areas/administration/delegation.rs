@@ -77,7 +77,7 @@ impl RequestContext<'_> {
     }
 
     /// What to append to a refusal to grant these policies.
-    pub(in crate::decide) fn grant_hint(&self, to: Option<&Grantee>, policies: &[&PolicyName], flags: &str) -> String {
+    pub(in crate::decide) fn grant_hint(to: Option<&Grantee>, policies: &[&PolicyName], flags: &str) -> String {
         let names: Vec<&str> = policies.iter().map(|policy| policy.as_str()).collect();
         if names.contains(&ROOT) {
             return String::new();

@@ -7,7 +7,7 @@ use crate::areas::changes::{Change, ChangeItem, ChangeRequest, PreparedItem, Rev
 use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
 use crate::command::{Command, Expectation};
 use crate::decide::areas::stores;
-use crate::decide::comparisons::ValueUse;
+use crate::decide::comparisons::{ValueUse, use_record};
 use crate::decide::guard::inspection::rules_can_confirm;
 use crate::decide::secrets::{NewVersion, check_expectation};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext, dispatch, new_names};
@@ -52,7 +52,7 @@ pub(super) fn prepare_change(
         match ctx.gate().admit(environment, &item.path) {
             Ok(admitted) => {
                 let usage = ValueUse::of_comparison(difference.can_confirm());
-                events.push(ctx.state.use_record(environment, admitted.secret, admitted.secret.newest, usage));
+                events.push(use_record(environment, admitted.secret, admitted.secret.newest, usage));
             }
             Err(_) => *difference = Difference { kind: DifferenceKind::Changed, ..Difference::default() },
         }
@@ -72,7 +72,7 @@ fn trial_records(state: &State, environment: &EnvironmentName, events: &[Event])
     let record = |index: usize| match (&events[index], events.get(index + 1)) {
         (Event::SecretRead { secret, version, .. }, Some(Event::SecretVersionAdded { cause: Cause::Copy { .. }, .. })) => {
             // A source that an earlier item creates has no stored value.
-            Some(state.use_record(environment, state.environment(environment).ok()?.secret_by_id(*secret)?, *version, usage))
+            Some(use_record(environment, state.environment(environment).ok()?.secret_by_id(*secret)?, *version, usage))
         }
         (event @ (Event::SecretRead { .. } | Event::SecretCompared { .. }), _) => Some(event.clone()),
         _ => None,
