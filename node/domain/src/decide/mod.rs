@@ -13,6 +13,7 @@ pub(crate) mod disclosure;
 mod eligibility;
 mod environment_creation;
 mod environment_deletion;
+mod feature_level;
 pub(crate) mod guard;
 pub(crate) mod identity;
 mod keys;

@@ -374,30 +374,6 @@ impl State {
         self.areas.leases.dependent_of(environment, name)
     }
 
-    /// Checks that all members support an operation.
-    ///
-    /// # Errors
-    /// If the cluster has not reached the operation's feature level.
-    pub fn check_level(&self, operation: Operation) -> Result<(), Rejection> {
-        self.check_feature(operation.level(), operation.word())
-    }
-
-    /// Checks that all members have the feature level that `what` needs.
-    ///
-    /// # Errors
-    /// `Conflict` while a node of an older release is a member.
-    pub fn check_feature(&self, needed: u32, what: &str) -> Result<(), Rejection> {
-        let level = self.members.level();
-        if level >= needed {
-            return Ok(());
-        }
-        Err(Rejection::Conflict {
-            path: "the cluster".into(),
-            found: format!("feature level {level}"),
-            expected: format!("{needed}, which {what} needs: let every node run this release first"),
-        })
-    }
-
     /// Abandons a rotation whose secret has since been overwritten, so that the new request starts a fresh one.
     fn abandon_stale_run(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Event> {
         let run = self.rotation.environment(environment).runs.get(&secret.id)?;
