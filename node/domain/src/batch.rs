@@ -4,7 +4,6 @@ use crate::event::Event;
 use crate::ids::{Accessor, ClusterId, PrincipalName, RequestId, Revision, Stamp};
 use crate::operation::Operation;
 use crate::role_ids;
-use crate::stored::rejections::audit_text;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use serde::{Deserialize, Serialize};
@@ -70,9 +69,9 @@ impl Decision {
         let event = masked.as_ref().unwrap_or(&self.events[index]);
         let target = event.audit_target();
         let (outcome, reason) = match event {
-            Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, audit_text(rejection)),
-            Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, audit_text(rejection)),
-            Event::Refused { rejection, .. } => (Outcome::Refused, audit_text(rejection)),
+            Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, rejection.audit_text()),
+            Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, rejection.audit_text()),
+            Event::Refused { rejection, .. } => (Outcome::Refused, rejection.audit_text()),
             _ => (Outcome::Done, String::new()),
         };
         let leaf = Leaf {

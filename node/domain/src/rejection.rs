@@ -5,13 +5,14 @@
 //! [`reason`](Rejection::reason), rather than matching a variant: `Conflict` is only one of the conflicts.
 
 mod message;
+pub(crate) mod nouns;
 mod recording;
 
 pub use proto_reason::{Access, Kind as RejectionKind, NO_RULE, ObjectKind, Reason, SYSTEM};
 pub use recording::RecordedRejection;
 
 use crate::ids::{BadName, Revision, SecretPath};
-use crate::stored::rejections::{audit_text, recognize, released_noun};
+use nouns::noun_of;
 use serde::{Deserialize, Serialize};
 
 /// Why a request was refused. Its `Display` is the message for the caller.
@@ -149,13 +150,13 @@ impl Rejection {
     /// Refuses a request for an object that does not exist. Its reason is [`Reason::Missing`].
     #[must_use]
     pub fn missing(kind: ObjectKind, name: impl ToString) -> Rejection {
-        Rejection::not_found(&released_noun(kind), name)
+        Rejection::not_found(&noun_of(kind), name)
     }
 
     /// Refuses to create an object whose name is taken. Its reason is [`Reason::Existing`].
     #[must_use]
     pub fn existing(kind: ObjectKind, name: impl ToString) -> Rejection {
-        Rejection::Exists { what: released_noun(kind), name: name.to_string() }
+        Rejection::Exists { what: noun_of(kind), name: name.to_string() }
     }
 
     /// Like [`missing`](Rejection::missing), for something that is no [`ObjectKind`], such as "active token of".
@@ -224,7 +225,7 @@ impl Rejection {
     pub fn reason(&self) -> Option<Reason> {
         match self.unrecorded() {
             Rejection::Reason(reason) => Some(Reason::clone(reason)),
-            other => recognize(other),
+            other => other.stored_reason(),
         }
     }
 
@@ -337,7 +338,7 @@ impl Rejection {
     pub(crate) fn size_hint(&self) -> usize {
         // A message contains all text fields.
         let copies = if matches!(self, Rejection::Recorded(_)) { 2 } else { 1 };
-        copies * audit_text(self).len()
+        copies * self.audit_text().len()
     }
 
     /// Whether it is an authentication or authorization failure.

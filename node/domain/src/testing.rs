@@ -35,7 +35,7 @@ pub fn extra_permission(
 /// The `reason` of the audit record that has this rejection.
 #[must_use]
 pub fn audit_text(rejection: &Rejection) -> String {
-    crate::stored::rejections::audit_text(rejection)
+    rejection.audit_text()
 }
 
 /// The extra capabilities needed to use `capability` on everything below `prefix`.

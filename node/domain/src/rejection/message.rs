@@ -1,13 +1,12 @@
 //! The messages of rejections that have no entry in the table of reasons. Their wording may change.
 
 use super::Rejection;
-use crate::stored::rejections::recognize;
 use proto_reason::format_time;
 use std::fmt;
 
 impl fmt::Display for Rejection {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&recognize(self).map_or_else(|| message(self), |reason| reason.to_string()))
+        formatter.write_str(&self.stored_reason().map_or_else(|| message(self), |reason| reason.to_string()))
     }
 }
 

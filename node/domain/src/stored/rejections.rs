@@ -4,7 +4,8 @@
 
 use crate::limits::TOKEN_POLICIES_MAX;
 use crate::rejection::Rejection;
-use proto_reason::{Access, Kind, ObjectKind, Reason};
+use crate::rejection::nouns::object_kind;
+use proto_reason::{Access, Kind, Reason};
 
 const NO_RULE: &str = "no rule allows it";
 const SUSPENDED: &str = "the principal is suspended";
@@ -14,50 +15,79 @@ const ABSENT: &str = "absent";
 const PROTECTIVE_SEAL: &str = ": it was sealed";
 const PASSWORD_OVERLOAD: &str = "this node is checking too many passwords at once";
 const TOO_LARGE: (&str, &str) = ("the requested values exceed ", " bytes in total: request fewer at once");
-const IRREGULAR_NOUNS: [(ObjectKind, &str); 10] = [
-    (ObjectKind::BreakGlassProfile, "break-glass profile"),
-    (ObjectKind::BreakGlassRequest, "break-glass request"),
-    (ObjectKind::Certificate, "certificate with serial"),
-    (ObjectKind::CredentialRole, "role for credentials"),
-    (ObjectKind::PdcaCycle, "PDCA cycle"),
-    (ObjectKind::PkiRole, "role for certificates"),
-    (ObjectKind::RotationSchedule, "rotation schedule for"),
-    (ObjectKind::SshAuthority, "SSH authority"),
-    (ObjectKind::SshRole, "SSH role"),
-    (ObjectKind::ValueRule, "rule for values"),
-];
 const ONLY_SECRETS: [&str; 2] = ["secrets", "deleted secrets that are not destroyed"];
 
-/// The `reason` of a refusal's audit record. Every node computes it and must get the same bytes.
-pub(crate) fn audit_text(rejection: &Rejection) -> String {
-    match rejection {
-        Rejection::Recorded(recorded) => recorded.message.clone(),
-        Rejection::Reason(reason) => audit_text(&to_released(reason)),
-        Rejection::NotAuthenticated => "the token is missing, unknown, expired or revoked".to_owned(),
-        Rejection::Denied { principal, capability, subject, environment, why } => {
-            format!("{principal} may not {capability} {subject} in {environment}: {why}")
-        }
-        Rejection::Invalid(text) | Rejection::Limit(text) | Rejection::NotLoggedIn(text) => text.clone(),
-        Rejection::NotFound { what, name } => format!("{what} {name} does not exist"),
-        Rejection::NotReadable { path, version, state, hint } => format!("{path} v{version} is {state}{hint}"),
-        Rejection::Conflict { path, found, expected } => format!("{path} is at {found}, not {expected}"),
-        Rejection::Exists { what, name } => format!("{what} {name} exists already"),
-        Rejection::RequestReused(first) => format!("this request id was used for another request, at record {}", first.0),
-        Rejection::Violation { principal, subject, environment, hint } => {
-            format!("{principal} has no business in {environment} ({subject}): this attempt is recorded as a violation{hint}")
-        }
-        Rejection::Throttled { what, retry_ms } => format!("{what}: try again in {retry_ms} ms"),
-        Rejection::Sealed { what, hint } => format!("{what} is sealed{hint}"),
-        Rejection::NodeFault(why) => format!("the node that took the request failed: {why}"),
-        Rejection::UnwrappedBefore { at_ms } => format!(
-            "it was unwrapped before, at {at_ms} ms: unless that was you, somebody has intercepted it; revoke what was in it and ask \
+impl Rejection {
+    /// The `reason` of a refusal's audit record. Every node computes it and must get the same bytes.
+    pub(crate) fn audit_text(&self) -> String {
+        match self {
+            Rejection::Recorded(recorded) => recorded.message.clone(),
+            Rejection::Reason(reason) => to_released(reason).audit_text(),
+            Rejection::NotAuthenticated => "the token is missing, unknown, expired or revoked".to_owned(),
+            Rejection::Denied { principal, capability, subject, environment, why } => {
+                format!("{principal} may not {capability} {subject} in {environment}: {why}")
+            }
+            Rejection::Invalid(text) | Rejection::Limit(text) | Rejection::NotLoggedIn(text) => text.clone(),
+            Rejection::NotFound { what, name } => format!("{what} {name} does not exist"),
+            Rejection::NotReadable { path, version, state, hint } => format!("{path} v{version} is {state}{hint}"),
+            Rejection::Conflict { path, found, expected } => format!("{path} is at {found}, not {expected}"),
+            Rejection::Exists { what, name } => format!("{what} {name} exists already"),
+            Rejection::RequestReused(first) => format!("this request id was used for another request, at record {}", first.0),
+            Rejection::Violation { principal, subject, environment, hint } => {
+                format!("{principal} has no business in {environment} ({subject}): this attempt is recorded as a violation{hint}")
+            }
+            Rejection::Throttled { what, retry_ms } => format!("{what}: try again in {retry_ms} ms"),
+            Rejection::Sealed { what, hint } => format!("{what} is sealed{hint}"),
+            Rejection::NodeFault(why) => format!("the node that took the request failed: {why}"),
+            Rejection::UnwrappedBefore { at_ms } => format!(
+                "it was unwrapped before, at {at_ms} ms: unless that was you, somebody has intercepted it; revoke what was in it and ask \
              for another"
-        ),
-        Rejection::AgainstRule { path, environment, rule, why } => {
-            format!("rule {rule} refuses the value of {path} in {environment}: {why}")
+            ),
+            Rejection::AgainstRule { path, environment, rule, why } => {
+                format!("rule {rule} refuses the value of {path} in {environment}: {why}")
+            }
+            Rejection::RulesMoved { path, rules } => {
+                format!("the rules for {path} have changed at record {}: try again", rules.0)
+            }
+            Rejection::ApprovalRequired { action, rule, advice } => format!("{action} requires approval ({rule}): {advice}"),
         }
-        Rejection::RulesMoved { path, rules } => format!("the rules for {path} have changed at record {}: try again", rules.0),
-        Rejection::ApprovalRequired { action, rule, advice } => format!("{action} requires approval ({rule}): {advice}"),
+    }
+
+    /// The reason that a general variant stands for. The inverse of [`to_released`].
+    pub(crate) fn stored_reason(&self) -> Option<Reason> {
+        match self {
+            Rejection::NotFound { what, name } => Some(Reason::Missing { kind: object_kind(what)?, name: name.clone() }),
+            Rejection::Exists { what, name } => Some(Reason::Existing { kind: object_kind(what)?, name: name.clone() }),
+            Rejection::Denied { why, .. } => recognize_denial(self.denied_access()?, why),
+            Rejection::Conflict { path, found, expected } => recognize_conflict(path, found, expected),
+            Rejection::NotReadable { path, version, state, hint } => recognize_unreadable(path, *version, state, hint),
+            Rejection::Violation { principal, subject, environment, hint } => Some(Reason::NoAccess {
+                principal: principal.clone(),
+                environment: environment.clone(),
+                subject: subject.clone(),
+                readable_in: between(hint, ": the one for ", " is ").map_or("", |(own, _)| own).to_owned(),
+            }),
+            Rejection::Sealed { what, hint } => {
+                let environment = what.strip_prefix("environment ")?.to_owned();
+                Some(match hint.strip_prefix(PROTECTIVE_SEAL) {
+                    Some(detail) => Reason::ProtectiveSeal { environment, detail: detail.to_owned() },
+                    None => Reason::SealedEnvironment { environment },
+                })
+            }
+            Rejection::Throttled { what, retry_ms } if what == PASSWORD_OVERLOAD => {
+                Some(Reason::PasswordOverload { retry_ms: *retry_ms })
+            }
+            Rejection::Throttled { what, retry_ms } if what.contains("the rate limit") => {
+                Some(Reason::RateLimit { detail: what.clone(), retry_ms: *retry_ms })
+            }
+            Rejection::Invalid(why) if why.starts_with("a token needs 1 to ") => {
+                Some(Reason::NoPolicy { policies_max: TOKEN_POLICIES_MAX as u64 })
+            }
+            Rejection::Limit(why) => {
+                Some(Reason::ResponseTooLarge { bytes_max: between(why, TOO_LARGE.0, TOO_LARGE.1)?.0.parse().ok()? })
+            }
+            _ => None,
+        }
     }
 }
 
@@ -155,54 +185,6 @@ fn released_conflict(reason: &Reason) -> Option<Rejection> {
         }
         _ => None,
     }
-}
-
-/// The inverse of [`to_released`].
-pub(crate) fn recognize(rejection: &Rejection) -> Option<Reason> {
-    match rejection {
-        Rejection::NotFound { what, name } => Some(Reason::Missing { kind: object_kind(what)?, name: name.clone() }),
-        Rejection::Exists { what, name } => Some(Reason::Existing { kind: object_kind(what)?, name: name.clone() }),
-        Rejection::Denied { why, .. } => recognize_denial(rejection.denied_access()?, why),
-        Rejection::Conflict { path, found, expected } => recognize_conflict(path, found, expected),
-        Rejection::NotReadable { path, version, state, hint } => recognize_unreadable(path, *version, state, hint),
-        Rejection::Violation { principal, subject, environment, hint } => Some(Reason::NoAccess {
-            principal: principal.clone(),
-            environment: environment.clone(),
-            subject: subject.clone(),
-            readable_in: between(hint, ": the one for ", " is ").map_or("", |(own, _)| own).to_owned(),
-        }),
-        Rejection::Sealed { what, hint } => {
-            let environment = what.strip_prefix("environment ")?.to_owned();
-            Some(match hint.strip_prefix(PROTECTIVE_SEAL) {
-                Some(detail) => Reason::ProtectiveSeal { environment, detail: detail.to_owned() },
-                None => Reason::SealedEnvironment { environment },
-            })
-        }
-        Rejection::Throttled { what, retry_ms } if what == PASSWORD_OVERLOAD => {
-            Some(Reason::PasswordOverload { retry_ms: *retry_ms })
-        }
-        Rejection::Throttled { what, retry_ms } if what.contains("the rate limit") => {
-            Some(Reason::RateLimit { detail: what.clone(), retry_ms: *retry_ms })
-        }
-        Rejection::Invalid(why) if why.starts_with("a token needs 1 to ") => {
-            Some(Reason::NoPolicy { policies_max: TOKEN_POLICIES_MAX as u64 })
-        }
-        Rejection::Limit(why) => {
-            Some(Reason::ResponseTooLarge { bytes_max: between(why, TOO_LARGE.0, TOO_LARGE.1)?.0.parse().ok()? })
-        }
-        _ => None,
-    }
-}
-
-/// What identifies a kind of object in [`Rejection::NotFound`] and [`Rejection::Exists`].
-pub(crate) fn released_noun(kind: ObjectKind) -> String {
-    let irregular = IRREGULAR_NOUNS.iter().find(|(known, _)| *known == kind);
-    irregular.map_or_else(|| kind.word().replace('-', " "), |(_, noun)| (*noun).to_owned())
-}
-
-fn object_kind(noun: &str) -> Option<ObjectKind> {
-    let irregular = IRREGULAR_NOUNS.iter().find(|(_, known)| *known == noun).map(|(kind, _)| *kind);
-    irregular.or_else(|| ObjectKind::parse(&noun.replace(' ', "-")).filter(|kind| released_noun(*kind) == noun))
 }
 
 fn recognize_denial(access: Access, why: &str) -> Option<Reason> {
