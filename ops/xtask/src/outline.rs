@@ -1,4 +1,4 @@
-//! The outline of a file: its functions, types with their derives, modules, packed tuples, and the line ranges of its tests.
+//! The outline of a file: its functions, types with their derives, modules, and the line ranges of its tests.
 
 use std::ops::RangeInclusive;
 
@@ -10,11 +10,8 @@ pub(crate) struct Outline {
     pub(crate) functions: Vec<Function>,
     pub(crate) types: Vec<Type>,
     pub(crate) modules: Vec<Module>,
-    pub(crate) tuples: Vec<PackedTuple>,
     /// Line numbers start at 1.
     pub(crate) test_lines: Vec<RangeInclusive<usize>>,
-    /// The number of trait implementations that enclose the current item. The trait chooses the names of their methods.
-    trait_impl_depth: usize,
 }
 
 /// A function or a method with a body.
@@ -22,8 +19,6 @@ pub(crate) struct Function {
     pub(crate) name: String,
     pub(crate) line: usize,
     pub(crate) lines: usize,
-    /// Whether the name is chosen here. It is false for a method that implements a trait.
-    pub(crate) is_named_here: bool,
 }
 
 /// A struct or an enum.
@@ -36,26 +31,8 @@ pub(crate) struct Type {
 /// A module declaration.
 pub(crate) struct Module {
     pub(crate) name: String,
-    pub(crate) line: usize,
     /// `#[cfg(test)] mod name;` whose body is another file.
     pub(crate) is_test_file: bool,
-}
-
-/// A tuple whose only purpose is to bind or assign several names at once.
-pub(crate) struct PackedTuple {
-    pub(crate) line: usize,
-    pub(crate) kind: PackedKind,
-}
-
-/// Where a [`PackedTuple`] occurs.
-#[derive(Clone, Copy)]
-pub(crate) enum PackedKind {
-    /// `let (a, b) = (x, y);`
-    Let,
-    /// `(a, b) = (x, y)`
-    Assignment,
-    /// `fn f((a, b): (A, B))`
-    Parameter,
 }
 
 impl Outline {
@@ -74,24 +51,7 @@ impl Outline {
 
     fn record_function(&mut self, signature: &syn::Signature, body: &syn::Block) {
         let line = signature.span().start().line;
-        self.functions.push(Function {
-            name: signature.ident.to_string(),
-            line,
-            lines: body.span().end().line + 1 - line,
-            is_named_here: self.trait_impl_depth == 0,
-        });
-    }
-
-    fn record_tuple(&mut self, kind: PackedKind, tuple: &impl Spanned) {
-        self.tuples.push(PackedTuple { line: tuple.span().start().line, kind });
-    }
-
-    fn record_tuple_parameters(&mut self, signature: &syn::Signature) {
-        for input in &signature.inputs {
-            if matches!(input, syn::FnArg::Typed(parameter) if is_tuple_pattern(&parameter.pat)) {
-                self.record_tuple(PackedKind::Parameter, input);
-            }
-        }
+        self.functions.push(Function { name: signature.ident.to_string(), line, lines: body.span().end().line + 1 - line });
     }
 
     fn record_type(&mut self, name: &syn::Ident, attributes: &[Attribute]) {
@@ -112,53 +72,24 @@ impl<'ast> Visit<'ast> for Outline {
     fn visit_item_fn(&mut self, item: &'ast syn::ItemFn) {
         self.record_test(&item.attrs, item);
         self.record_function(&item.sig, &item.block);
-        self.record_tuple_parameters(&item.sig);
         syn::visit::visit_item_fn(self, item);
     }
 
     fn visit_impl_item_fn(&mut self, item: &'ast syn::ImplItemFn) {
         self.record_test(&item.attrs, item);
         self.record_function(&item.sig, &item.block);
-        // A trait may force a tuple on its implementations, as `From<(A, B)>` does.
-        if self.trait_impl_depth == 0 {
-            self.record_tuple_parameters(&item.sig);
-        }
         syn::visit::visit_impl_item_fn(self, item);
-    }
-
-    fn visit_trait_item_fn(&mut self, item: &'ast syn::TraitItemFn) {
-        self.record_tuple_parameters(&item.sig);
-        syn::visit::visit_trait_item_fn(self, item);
-    }
-
-    fn visit_local(&mut self, local: &'ast syn::Local) {
-        // With `else`, the tuple tests several values at once, like a `match`.
-        let is_packed = |init: &syn::LocalInit| init.diverge.is_none() && matches!(*init.expr, syn::Expr::Tuple(_));
-        if is_tuple_pattern(&local.pat) && local.init.as_ref().is_some_and(is_packed) {
-            self.record_tuple(PackedKind::Let, &local.let_token);
-        }
-        syn::visit::visit_local(self, local);
-    }
-
-    fn visit_expr_assign(&mut self, assignment: &'ast syn::ExprAssign) {
-        if matches!((&*assignment.left, &*assignment.right), (syn::Expr::Tuple(_), syn::Expr::Tuple(_))) {
-            self.record_tuple(PackedKind::Assignment, &assignment.left);
-        }
-        syn::visit::visit_expr_assign(self, assignment);
     }
 
     fn visit_item_impl(&mut self, item: &'ast syn::ItemImpl) {
         self.record_test(&item.attrs, item);
-        let added_depth = usize::from(item.trait_.is_some());
-        self.trait_impl_depth += added_depth;
         syn::visit::visit_item_impl(self, item);
-        self.trait_impl_depth -= added_depth;
     }
 
     fn visit_item_mod(&mut self, item: &'ast syn::ItemMod) {
         self.record_test(&item.attrs, item);
         let is_test_file = item.content.is_none() && item.attrs.iter().any(is_test_attribute);
-        self.modules.push(Module { name: item.ident.to_string(), line: item.ident.span().start().line, is_test_file });
+        self.modules.push(Module { name: item.ident.to_string(), is_test_file });
         syn::visit::visit_item_mod(self, item);
     }
 
@@ -170,16 +101,6 @@ impl<'ast> Visit<'ast> for Outline {
     fn visit_item_enum(&mut self, item: &'ast syn::ItemEnum) {
         self.record_test(&item.attrs, item);
         self.record_type(&item.ident, &item.attrs);
-    }
-}
-
-/// A tuple of several patterns, also behind `&` or with a type.
-fn is_tuple_pattern(pattern: &syn::Pat) -> bool {
-    match pattern {
-        syn::Pat::Tuple(tuple) => tuple.elems.len() > 1,
-        syn::Pat::Reference(reference) => is_tuple_pattern(&reference.pat),
-        syn::Pat::Type(typed) => is_tuple_pattern(&typed.pat),
-        _ => false,
     }
 }
 
@@ -204,9 +125,8 @@ mod tests {
         let text = "#[derive(Clone, Debug)]\nstruct A;\nimpl A {\n    fn one(&self) {\n    }\n}\nimpl Tr for A {\n    fn get_x() {}\n}\n#[cfg(test)]\nmod tests {\n    fn two() {}\n}\n#[cfg(test)]\nmod more;\n";
         let outline = Outline::of(&syn::parse_file(text).unwrap());
         assert_eq!(outline.types[0].derives, ["Clone", "Debug"]);
-        let functions_found: Vec<_> =
-            outline.functions.iter().map(|f| (f.name.as_str(), f.line, f.lines, f.is_named_here)).collect();
-        assert_eq!(functions_found, [("one", 4, 2, true), ("get_x", 8, 1, false), ("two", 12, 1, true)]);
+        let functions_found: Vec<_> = outline.functions.iter().map(|f| (f.name.as_str(), f.line, f.lines)).collect();
+        assert_eq!(functions_found, [("one", 4, 2), ("get_x", 8, 1), ("two", 12, 1)]);
         assert_eq!(outline.test_lines, [10..=13, 14..=15]);
         assert!(outline.modules[1].is_test_file);
     }

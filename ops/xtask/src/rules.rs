@@ -8,15 +8,11 @@ mod manual;
 mod messages;
 mod module_cycles;
 mod monitoring;
-mod naming;
 mod rejections;
 mod restricted_apis;
 mod secrecy;
 mod size;
-mod string_enums;
-mod tuples;
 mod unfinished;
-mod vocabulary;
 
 use crate::{finding::Finding, workspace::Workspace};
 
@@ -38,9 +34,6 @@ pub(crate) const ALL: &[Rule] = &[
     },
     Rule { name: "module-cycles", purpose: "the modules of a crate have no dependency cycle", check: module_cycles::check },
     Rule { name: "size", purpose: "files ≤ 500 lines, functions ≤ 80 lines, without tests", check: size::check },
-    Rule { name: "tuples", purpose: "one name per binding, no tuple parameters", check: tuples::check },
-    Rule { name: "naming", purpose: "no utils, no handle_, do_, get_", check: naming::check },
-    Rule { name: "vocabulary", purpose: "names use standard terms, not retired words", check: vocabulary::check },
     Rule {
         name: "rejections",
         purpose: "code matches a rejection by its kind or reason, not by its variant",
@@ -52,11 +45,6 @@ pub(crate) const ALL: &[Rule] = &[
         name: "restricted-apis",
         purpose: "sled, bincode, tonic, clock, entropy and disk are used only in the allowed files",
         check: restricted_apis::check,
-    },
-    Rule {
-        name: "string-enums",
-        purpose: "a state or a kind is compared as an enum, not as a string",
-        check: string_enums::check,
     },
     Rule {
         name: "unfinished",

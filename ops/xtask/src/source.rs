@@ -66,7 +66,7 @@ impl Source {
 }
 
 /// Whether a path is test code: it is in a test folder, or the file is named `tests.rs` or `*_tests.rs`.
-pub(crate) fn is_test_path(path: &str) -> bool {
+fn is_test_path(path: &str) -> bool {
     let stem = path.rsplit('/').next().unwrap_or(path).trim_end_matches(".rs");
     path.split('/').any(|part| part == "tests")
         || path.starts_with("cluster-tests/")
