@@ -4,6 +4,7 @@ mod cargo;
 mod crate_deps;
 mod features;
 mod layout;
+mod levels;
 mod manual;
 mod messages;
 mod module_cycles;
@@ -34,6 +35,7 @@ pub(crate) const ALL: &[Rule] = &[
     },
     Rule { name: "module-cycles", purpose: "the modules of a crate have no dependency cycle", check: module_cycles::check },
     Rule { name: "size", purpose: "files ≤ 500 lines, functions ≤ 80 lines, without tests", check: size::check },
+    Rule { name: "levels", purpose: "only the migration and `stored/` name an older feature level", check: levels::check },
     Rule {
         name: "rejections",
         purpose: "code matches a rejection by its kind or reason, not by its variant",

@@ -40,6 +40,11 @@ impl Source {
         self.is_test || self.outline.test_lines.iter().any(|range| range.contains(&line))
     }
 
+    /// Whether the file is a module of this name, or lies below one.
+    pub(crate) fn is_in_module(&self, name: &str) -> bool {
+        self.path.trim_suffix(".rs").split('/').any(|part| part == name)
+    }
+
     /// The lines outside tests on which `words` occur as consecutive tokens.
     pub(crate) fn lines_with_tokens(&self, words: &[&str]) -> Vec<usize> {
         // The text rules out most files, and is much faster to search than the tokens.

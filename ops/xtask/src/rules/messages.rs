@@ -1,7 +1,7 @@
 //! Refuses code that searches the text of Holdfast's own errors, alerts or hints, so that those texts can be reworded safely.
 //!
 //! Tokens have no types, so a search is recognized in two ways: by the name of the value that it searches, or by a phrase that product
-//! code also writes. Code that must match texts from released versions belongs in `legacy_text.rs`, or below `legacy_text/`.
+//! code also writes. Code that must match stored texts belongs in the crate's module `stored`.
 
 mod exemptions;
 
@@ -57,7 +57,7 @@ fn check_with(workspace: &Workspace, exemptions: &[Exemption]) -> Vec<Finding> {
     for source in workspace.product_sources().filter(|source| is_product(&source.path)) {
         let found = searches_in(source);
         written.extend(product_phrases(source, &found).flat_map(|text| [text, "\n"]));
-        if !source.path.ends_with("/legacy_text.rs") && !source.path.contains("/stored/") {
+        if !source.is_in_module("stored") {
             searches.extend(found);
         }
     }
@@ -69,7 +69,7 @@ fn check_with(workspace: &Workspace, exemptions: &[Exemption]) -> Vec<Finding> {
         if !is_exempted && (search.is_in_message || is_product_phrase(&search.token().text, &written)) {
             let advice = format!(
                 "searches a message for {}: match an enum variant or a field that is set where the failure is created. Stored text \
-                 belongs in legacy_text.rs, and another system's message in {TABLE}",
+                 belongs in `stored/`, and another system's message in {TABLE}",
                 search.token().text
             );
             findings.push(Finding::new(RULE, &search.source.path, search.token().line, advice));
@@ -259,8 +259,8 @@ mod tests {
     }
 
     #[test]
-    fn legacy_files_tests_and_tools_may_search_messages() {
-        for path in ["node/src/legacy_text.rs", "node/src/stored/alerts.rs", "node/tests/a.rs", "chaos/src/a.rs"] {
+    fn readers_of_stored_data_tests_and_tools_may_search_messages() {
+        for path in ["node/src/stored.rs", "node/src/stored/alerts.rs", "node/tests/a.rs", "chaos/src/a.rs"] {
             assert!(findings(path, r#"why.contains("sealed")"#, &[]).is_empty(), "{path}");
         }
         let tested = source(FILE, "#[cfg(test)]\nmod tests {\n    fn a() { why.contains(\"sealed\") }\n}\n");
