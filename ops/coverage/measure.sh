@@ -6,7 +6,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-[ $# != 0 ] || set -- rust timing aws rotation issuing sdk delivery recovery evidence journeys web sync scan released deployments \
+[ $# != 0 ] || set -- rust timing aws rotation issuing sdk delivery recovery evidence journeys web sync scan released \
     newcomer tour compat chaos drills stress
 if ! profdata=$(ops/dist/llvm-tool.sh llvm-profdata) || ! cov=$(ops/dist/llvm-tool.sh llvm-cov); then
     echo "error: no llvm-cov matches this rustc. Run: rustup component add llvm-tools" >&2

@@ -6,7 +6,6 @@
 #   ops/released/check.sh 2779ac7       one of them, with all its areas
 #
 # HOLDFAST_BIN: folder of holdfastd and holdfast, a debug build (default: target/debug).
-# HOLDFAST_OLD: a `holdfast` program of the release; it asks today's servers the same questions, as a client that was not upgraded does.
 #
 # What is asked stands in areas/, beside what make.sh has a release store. The clusters listen on 127.0.0.1, on the ports that the files name:
 # 25601 to 25703 for 2779ac7, 26201 to 26303 for b73c0dc3, 26681 to 26784 for 3dd53686, and 26001 to 26104 where make.sh was told no others.
@@ -16,7 +15,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 cd "$here/../.."
 
 bin=$(cd "${HOLDFAST_BIN:-${CARGO_TARGET_DIR:-target}/debug}" && pwd)
-old=${HOLDFAST_OLD:+$(realpath "$HOLDFAST_OLD")}
+program=$bin/holdfast
 . "$here/cluster.sh"
 home='' kept=0 broken=0
 declare -A only_areas=()
@@ -26,7 +25,7 @@ coproc comparer { python3 -S "$here/compare.py"; }
 
 # promise WHAT COMMAND…: the command has to succeed; its last words are shown when it does not.
 promise() {
-    local what=$1$by
+    local what=$1
     shift
     if "$@" > "$home/out" 2> "$home/err"; then
         kept=$((kept + 1))
@@ -36,8 +35,8 @@ promise() {
         tail -n 5 "$home/err" "$home/out" | cut -c1-300 | sed 's/^/    /'
     fi
 }
-# What can be done only once is left to today's program.
-once() { [ -n "$by" ] || promise "$@"; }
+# What can be done only once, and so is left out by make.sh.
+once() { promise "$@"; }
 # same NAME COMMAND…: the command prints what the release had printed. Where the release was not asked that, it is not asked here.
 same() {
     local name=$1
@@ -55,9 +54,8 @@ answers() {
     [ -z "$differences" ] || { printf '%s\n' "$differences" >&2; return 1; }
 }
 
-# Everything that a client of the release relies on, asked by the program $1.
+# Everything that a client of the release relies on.
 ask() {
-    program=$1 by=$2
     local all
     all=$(cat areas 2> /dev/null || echo basics)
     for area in ${only_areas[${all##*$'\n'}]:-$all}; do "ask_$area"; done
@@ -66,7 +64,7 @@ ask() {
 new_version() { printf new | holdfast secret put app/db/password - -e staging; }
 
 check() {
-    local release=$1 by='' stored
+    local release=$1 stored
     home=$(mktemp -d)
     tar -C "$home" -xzf "$here/$release.tar.gz"
     cd "$home"
@@ -76,10 +74,8 @@ check() {
     # Tokens and values end by the servers' clocks: a debug build takes the time at which the data was stored.
     stored=$(stat -c %Y expected/head)
     if start_nodes HOLDFAST_CLOCK_OFFSET_MS=$(((stored - $(date +%s)) * 1000)); then
-        ask "$bin/holdfast" ''
-        [ -z "$old" ] || ask "$old" ', asked by the old program'
-        by=''
-        for program in "$bin/holdfast" $old; do promise "a new version by $program" new_version; done
+        ask
+        promise "a new version" new_version
     else
         broken=$((broken + 1))
         echo "broken: a cluster starts on the data of $release"

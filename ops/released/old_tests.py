@@ -1,12 +1,11 @@
 #!/usr/bin/env python3
-"""Runs test files of the earlier releases against today's programs, and compares the failures with exceptions.txt.
+"""Runs test files of the previous release against today's programs, and compares the failures with exceptions.txt.
 
 Usage: ops/released/old_tests.py [FILE...]    such as ops/cli/e2e/test_run.py; by default all
 HOLDFAST_BIN: the directory with holdfast and holdfastd (default: target/debug).
-Exits with 3 if the checkout lacks the releases' commits.
+Exits with 3 if the checkout lacks that release's commit.
 """
 
-import ast
 import json
 import os
 import re
@@ -20,23 +19,22 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[1]))
 from testrunner.environment import ROOT, TARGET  # noqa: E402
-from testrunner.releases import RELEASES, SDK_TESTS, all_files, files_of  # noqa: E402
+from testrunner.previous_release import COMMIT, SDK_TESTS, test_files  # noqa: E402
 
 HERE = ROOT / "ops/released"
-# After a release's number, it names the run with that release's own SDK instead of today's.
-OWN_SDK = "-sdk"
-# The same text is another test in each release if it uses that release's manual, scripts or packages.
-USES_ITS_RELEASE = re.compile(r"REPOSITORY|Path\(__file__|\bexamples\(")
+# The runs of a file: with today's SDK, and with the release's own.
+NEW_SDK = "new-sdk"
+OLD_SDK = "old-sdk"
 
 
 def main(files: list[str]) -> int:
-    if not all(map(files_of, RELEASES)):
-        print("the commits of the earlier releases are missing; run `git fetch --unshallow`")
+    if not test_files():
+        print("the commit of the previous release is missing; run `git fetch --unshallow`")
         return 3
     listed = parse_exceptions((HERE / "exceptions.txt").read_text())
     problems = [f"exceptions.txt names {run} {file}, which does not exist" for run, file in listed if run not in runs_of(file)]
-    problems += [f"no release has {file}" for file in files if not runs_of(file)]
-    for file in [] if problems else files or all_files():
+    problems += [f"the previous release has no {file}" for file in files if not runs_of(file)]
+    for file in [] if problems else files or test_files():
         for run in runs_of(file):
             outcomes = run_tests(run, file)
             problems += [f"{run} {file}::{problem}" for problem in compare(outcomes, listed.get((run, file), ()))]
@@ -69,30 +67,18 @@ def compare(outcomes: Mapping[str, str], listed: Collection[str]) -> list[str]:
 
 
 def runs_of(file: str) -> list[str]:
-    suffixes = ["", OWN_SDK] if file.startswith(SDK_TESTS) else [""]
-    return [release + suffix for release in RELEASES if file in files_of(release) for suffix in suffixes]
-
-
-def unchanged_tests(old: str, new: str) -> set[str]:
-    """The tests that two versions of a file share. There are none if one of its helpers or constants has changed."""
-    before, after = (_statements(ast.parse(source).body) for source in (old, new))
-    if USES_ITS_RELEASE.search(old) or any(not test for test, _ in before - after):
-        return set()
-    return {test for test, _ in before & after if test}
+    if file not in test_files():
+        return []
+    return [NEW_SDK, OLD_SDK] if file.startswith(SDK_TESTS) else [NEW_SDK]
 
 
 def run_tests(run: str, file: str) -> dict[str, str]:
     """Returns the outcome of each test."""
-    release, omitted = run.removesuffix(OWN_SDK), set[str]()
-    if run == release:
-        for later in list(RELEASES)[: list(RELEASES).index(release)]:
-            if file in files_of(later):
-                omitted |= unchanged_tests(*(_git("show", f"{RELEASES[one]}:{file}").decode() for one in (release, later)))
-    print(f"== {run} {file}, without {len(omitted)} tests that a later release has unchanged", flush=True)
+    print(f"== {run} {file}", flush=True)
     tools = subprocess.check_output([ROOT / "cluster-tests/testkit/install.sh", "python-tools"], text=True).strip()
     with tempfile.TemporaryDirectory(prefix="hf-") as folder:
         tree, report = Path(folder, "tree"), Path(folder, "report")
-        _unpack(release, tree, with_todays_sdk=run == release)
+        _unpack(tree, with_todays_sdk=run == NEW_SDK)
         variables = {
             **{
                 name: value
@@ -103,41 +89,23 @@ def run_tests(run: str, file: str) -> dict[str, str]:
             "CARGO_TARGET_DIR": str(TARGET),
             "PYTHONPATH": os.pathsep.join([str(tree / "ops/released"), str(tree / "cluster-tests")]),
             "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1",
-            "OLD_TESTS_OMIT": " ".join(omitted),
             "OLD_TESTS_REPORT": str(report),
         }
         options = ["-p", "old_tests_plugin", "--quiet", "--tb=short", "-rs", f"--basetemp={folder}/t"]
         code = subprocess.run([f"{tools}/bin/python", "-m", "pytest", *options, file], cwd=tree, env=variables).returncode
         outcomes: dict[str, str] = json.loads(report.read_text()) if report.exists() else {}
-    # pytest exits with 5 if it has no test to run.
-    is_explained = code == 0 or (code == 1 and "failed" in outcomes.values()) or (code == 5 and omitted)
+    is_explained = code == 0 or (code == 1 and "failed" in outcomes.values())
     return outcomes if is_explained else {**outcomes, "pytest": "failed"}
 
 
-def _unpack(release: str, tree: Path, *, with_todays_sdk: bool) -> None:
+def _unpack(tree: Path, *, with_todays_sdk: bool) -> None:
     tree.mkdir()
-    subprocess.run(["tar", "-x"], input=_git("archive", RELEASES[release], ":!ops/released/*.tar.gz"), cwd=tree, check=True)
+    archive = subprocess.check_output(["git", "archive", COMMIT, ":!ops/released/*.tar.gz"], cwd=ROOT)
+    subprocess.run(["tar", "-x"], input=archive, cwd=tree, check=True)
     shutil.copy(HERE / "old_tests_plugin.py", tree / "ops/released")
     for sources in ("proto/python/src", "proto/python/fedzk-compat/src") if with_todays_sdk else ():
         shutil.rmtree(tree / sources)
         shutil.copytree(ROOT / sources, tree / sources)
-
-
-def _statements(body: list[ast.stmt], scope: str = "") -> set[tuple[str, str]]:
-    """The code of each, after its name if it is a test."""
-    found: set[tuple[str, str]] = set()
-    for node in body:
-        if isinstance(node, ast.ClassDef):
-            found |= _statements(node.body, f"{scope}{node.name}::") | {("", node.name + ast.dump(base)) for base in node.bases}
-        elif isinstance(node, ast.FunctionDef) and node.name.startswith("test"):
-            found.add((scope + node.name, ast.dump(node)))
-        elif not isinstance(node, ast.Import | ast.ImportFrom):
-            found.add(("", scope + ast.dump(node)))
-    return found
-
-
-def _git(*arguments: str) -> bytes:
-    return subprocess.check_output(["git", *arguments], cwd=ROOT)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""The pytest plugin of old_tests.py: leaves out the functions in OLD_TESTS_OMIT, and writes outcomes to OLD_TESTS_REPORT."""
+"""The pytest plugin of old_tests.py: writes the outcome of each test to OLD_TESTS_REPORT."""
 
 import json
 import os
@@ -6,13 +6,8 @@ from pathlib import Path
 
 import pytest
 
-OMITTED = os.environ["OLD_TESTS_OMIT"].split()
 REPORT = Path(os.environ["OLD_TESTS_REPORT"])
 outcomes: dict[str, str] = {}
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    items[:] = [item for item in items if item.nodeid.partition("::")[2].partition("[")[0] not in OMITTED]
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:

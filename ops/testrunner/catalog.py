@@ -1,6 +1,6 @@
 """Every suite, in the order in which the queue starts them. ops/docs/develop/testing.md describes the phases."""
 
-from . import releases
+from . import previous_release
 from .environment import PROCESSORS
 from .suites import PRODUCT, Browser, Nextest, Pytest, Script, Suite
 
@@ -75,8 +75,9 @@ DEFAULT: list[Suite] = [
     Script("newcomer", f"{DRILLS}/newcomer.sh"),
     Script("tour", f"{DRILLS}/tour.sh"),
     Script("doctests", "cargo test --workspace --doc --quiet"),
-    Pytest("deployments", "ops/released/deployments", imports=[E2E]),
-    Pytest("deployments", "ops/released/projects", imports=[E2E]),
+    Pytest("released", "ops/released/killed"),
+    Pytest("released", "ops/released/projects", imports=[E2E]),
+    Pytest("released", "ops/released/chart", programs=()),
     Pytest("evidence", "cluster-tests/evidence"),
     Pytest("delivery", E2E),
     Pytest("delivery", CONSUMERS, ["test_consumers.py::Runtimes::*"], [E2E]),
@@ -91,8 +92,8 @@ OPTIONAL: list[Suite] = [
     Pytest("stores", f"{STORES}/tests", ["sdk_*.py", "test_*.py"], [STORES, E2E], "store-sdks", together=True),
     Browser("browser", "(?!quick)"),
     *(
-        Script("old-tests", f"ops/released/old_tests.py {file}", "the tests of earlier releases; they need the Git history")
-        for file in releases.all_files() or [""]
+        Script("old-tests", f"ops/released/old_tests.py {file}", "the tests of the last release; they need the Git history")
+        for file in previous_release.test_files() or [""]
     ),
     Pytest("buckets", "cluster-tests/buckets", imports=[RECOVERY]),
     Pytest("cloud", "cluster-tests/cloud", imports=[E2E], needs=["test-programs", "moto"]),

@@ -15,6 +15,7 @@ write() {
 [[ $("$old/holdfast" --version) == "holdfast 0.6.0"* ]] || fail "$old/holdfast is not release 0.6.0"
 # 0.3.0 had no command that writes the file. These are the settings of the example in its manual.
 git -C "$root" show c2d100c9:ops/docs/use/sessions.md | sed -n 11,12p > "$files/no-version.toml"
+# version-1-unmarked.toml is what `holdfast init -e development --prefix orders/` of 0.4.0 wrote.
 write version-1 --prefix shared/ --prefix orders/
 write version-1-without-folders
 write version-2 orders

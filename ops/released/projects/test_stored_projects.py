@@ -97,6 +97,14 @@ class StoredProjects(Case):
                 self.check_out(version)
                 self.assert_gives(variables_of(version, "development"))
 
+    def test_a_machine_that_logs_in_is_not_taken_for_a_person(self) -> None:
+        self.save_profile('environment = "production"\n')
+        root = f"holdfast --token-file {self.cluster.kit}/root-token"
+        role_id = self.json(f"{root} machine create $APP --policy $APP")["role_id"]
+        self.sh(f"{root} machine secret-id create $APP --out id && holdfast login --machine {role_id} --secret-id-file id")
+        self.check_out("version-1")
+        self.assert_refused(2, "HOLDFAST_ENV")
+
     def test_a_file_without_a_version_is_refused_where_it_gave_each_secret_two_names(self) -> None:
         for version in VERSIONS:
             with self.subTest(version):
@@ -134,6 +142,11 @@ class StoredProjects(Case):
                     self.sh(f"cd {version} && holdfast session end")
                 self.assert_refused(5, "session start")
                 self.assert_gives(variables_of(version, "development"), HOLDFAST_ENV="development")
+
+    def test_a_file_whose_first_comment_names_no_version_is_of_version_1(self) -> None:
+        self.check_out("version-1-unmarked")
+        for environment in ("development", "production"):
+            self.assert_gives({"DB_URL": f"orders of {environment}"}, HOLDFAST_ENV=environment)
 
     def test_a_file_without_folders_gives_the_whole_environment_only_on_request(self) -> None:
         self.check_out("version-1-without-folders")

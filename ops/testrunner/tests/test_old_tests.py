@@ -1,7 +1,7 @@
-"""How the tests of earlier releases are chosen and judged."""
+"""How the tests of the previous release are judged."""
 
 import pytest
-from released.old_tests import HERE, compare, parse_exceptions, unchanged_tests
+from released.old_tests import HERE, compare, parse_exceptions
 
 
 def test_exactly_the_listed_tests_must_fail() -> None:
@@ -15,10 +15,3 @@ def test_every_exception_has_a_reason() -> None:
     assert parse_exceptions("# Why.\n1,2 a.py::A::b") == {("1", "a.py"): {"A::b"}, ("2", "a.py"): {"A::b"}}
     with pytest.raises(ValueError, match="reason"):
         parse_exceptions("# Why.\n1 a.py::b\n\n1 a.py::c")
-
-
-def test_a_test_runs_again_if_it_or_what_it_uses_has_changed() -> None:
-    old = "X = 1\nclass A:\n def test_a(self): 2\n def test_b(self): 3\n"
-    assert unchanged_tests(old, old.replace("3", "4")) == {"A::test_a"}
-    assert unchanged_tests(old, old.replace("1", "4")) == set()
-    assert unchanged_tests(old + "REPOSITORY", old + "REPOSITORY") == set()

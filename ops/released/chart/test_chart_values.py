@@ -11,7 +11,7 @@ from testkit import REPOSITORY
 
 CHART = REPOSITORY / "ops/deploy/kubernetes/holdfast"
 BACKUPS = "--set=settings.backup.to=s3://bucket/holdfast"
-STORED = "--values=fixtures/values-0.3.0.yaml"
+STORED = "--values=values-0.3.0.yaml"
 
 
 @pytest.fixture(scope="module")
