@@ -21,12 +21,12 @@ jobs:
     container: ${{ matrix.image }}
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: ops/ci/prepare-runner.sh
       - run: ops/package.sh --target ${{ matrix.target }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: holdfast-${{ matrix.target }}
           path: target/package
@@ -42,10 +42,10 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 20
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: holdfast-${{ matrix.target }}
           path: target/package
@@ -55,7 +55,7 @@ jobs:
           docker build -f ops/deploy/container/Containerfile -t "holdfast:$version" target/package
           docker run --rm "holdfast:$version" --version
           docker save "holdfast:$version" | gzip > "holdfast-image-$version-${{ matrix.architecture }}.tar.gz"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: holdfast-image-${{ matrix.architecture }}
           path: holdfast-image-*.tar.gz
@@ -68,10 +68,10 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           pattern: holdfast-*
           path: target/package

@@ -12,7 +12,7 @@ jobs:
   unmasked:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - run: ./leak.sh --from-files
 
   success:
@@ -21,7 +21,7 @@ jobs:
       HOLDFAST_ADDR: ""
       HOLDFAST_CA_FILE: ""
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - id: holdfast
         uses: ./ci/github
         with:
@@ -39,7 +39,7 @@ jobs:
   failure:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./ci/github
         with:
           pipeline: github
@@ -48,7 +48,7 @@ jobs:
   cancellation:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./ci/github
         with:
           pipeline: github
@@ -57,7 +57,7 @@ jobs:
   rollback:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - id: holdfast
         uses: ./ci/github
         with:
@@ -77,7 +77,7 @@ jobs:
     env:
       HOLDFAST_CA_FILE: ""
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./ci/github
         with:
           pipeline: github
@@ -93,7 +93,7 @@ jobs:
   bad-input:
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - uses: ./ci/github
         continue-on-error: true
         with: { pipeline: github, program: no-such-program }

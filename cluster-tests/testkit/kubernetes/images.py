@@ -27,7 +27,7 @@ buildah commit "$box" "docker-archive:$ARCHIVE:localhost/pause:1"
 # The format `oci` would drop HEALTHCHECK. Without --ulimit, buildah raises limits, which needs CAP_SYS_RESOURCE.
 DOCKER = """box=$(buildah from scratch)
 buildah add "$box" "$DEBIAN" /
-buildah commit "$box" debian:12-slim
+buildah commit "$box" debian:13-slim
 docker() {
     case $1 in
         build) buildah build --pull-never --isolation chroot --format docker \
@@ -52,7 +52,7 @@ def build_image(programs: Path = BIN, tag: str = VERSION) -> Path:
     for earlier in CACHE.glob(f"holdfast-{tag}-*.tar"):
         if earlier.name != name:
             earlier.unlink()
-    debian = _build_once("debian.tar", 'mmdebstrap --variant=minbase bookworm "$ARCHIVE"', {})
+    debian = _build_once("debian-13.tar", 'mmdebstrap --variant=minbase trixie "$ARCHIVE"', {})
     return _build_once(name, script, {"DEBIAN": str(debian), "HOLDFAST_BIN": str(programs)})
 
 
