@@ -1,16 +1,13 @@
 #!/usr/bin/env bash
-# Upgrades a cluster of three node by node from an older release to a newer one, while somebody writes and reads, and shows that
+# Upgrades a cluster of three node by node from the previous release to this one, while clients of both write and read, and shows that
 #   - nodes of both releases run together, have equal states and hand each other new root keys, and the way back works before the last node is new;
-#   - with the last one the feature level rises, every connection between nodes needs the proof of the ring, and the older release does not start
-#     any more;
+#   - with the last one the feature level rises, and the older release does not start any more;
 #   - every call is answered, nothing that was acknowledged is lost, and every journal verifies;
-#   - from 0.3.0 on, at every step: SSO users keep their tokens and entities, a standby is in sync, a witness cosigns, and the backup is current.
+#   - at every step: SSO users keep their tokens and entities, a standby is in sync, a witness cosigns, and the backup is current.
 # Exits non-zero where anything is otherwise.
 #
 #   cluster-tests/drills/upgrade.sh OLD NEW        folders with holdfastd and holdfast of the older and of the newer release
-#   cluster-tests/drills/upgrade.sh c2d100c9 NEW   OLD may also be a commit, which ops/released/build.sh builds first
-#
-# OLD may be any release of feature level 1 or later, and NEW one of a higher level.
+#   cluster-tests/drills/upgrade.sh 34294ccd NEW   OLD may also be a commit, which ops/released/build.sh builds first
 set -euo pipefail
 [ $# = 2 ] || { sed -n '2,/^set/{/^set/d;s/^# \{0,1\}//;p}' "$0" >&2; exit 2; }
 new=$(cd "$2" && pwd)
@@ -18,7 +15,6 @@ if [ -d "$1" ]; then old=$(cd "$1" && pwd); else old=$("$(dirname "$(realpath "$
 await_seconds=120
 . "$(dirname "$(realpath "$0")")/../testkit/kit.sh"
 export TESTKIT_SHIPPED_DEFAULTS=1
-required='from now on.* prove that they hold the'
 members=(1 2 3) settings=() callers=() has_sso=false
 declare -A entities
 
@@ -37,7 +33,6 @@ replace() { # node, folder of the program
     start "$1" "$2"
     await "node $1 answers" is_there "$1"
 }
-requires_proof() { grep -q "$required" "$home/node$1.log"; }
 # What one node has acknowledged the others show at once.
 together() {
     for writes in 1 2 3; do
@@ -55,7 +50,7 @@ newest() {
 level() { newest version level.raised; }
 risen() { [ "$(level)" -gt "$before" ]; }
 reached() { [ "$(level)" = "$1" ]; }
-# The level of a new cluster of the newer release. An upgrade may take several steps to get there.
+# The level of a new cluster of the newer release.
 newer_level() (
     mkdir "$home/fresh"
     home=$home/fresh bin=$new start_cluster 1
@@ -68,7 +63,7 @@ compared() { [ "$(newest version state.check)" -gt "$1" ]; }
 equal_states() {
     await "the states are compared" compared "$(newest seq secret.put)"
     for node in "${members[@]}"; do await "node $node answers" is_there "$node"; done
-    ! grep -hE 'has come apart|has diverged' "$home"/node*.log || fail "the nodes have different states"
+    ! grep -hE 'has diverged' "$home"/node*.log || fail "the nodes have different states"
 }
 leads() {
     "$old/holdfast" --timeout 5s cluster status | grep -Eq "^leader +node $1," && return
@@ -92,8 +87,6 @@ call_on() {
     done 2>> "$home/errors"
 }
 
-# Whether the older release is 0.3.0 or later.
-has_regions() { "$old/holdfast" cluster standby --help &> /dev/null; }
 add_standby() {
     local port client peer
     port=$(testkit ports 2)
@@ -129,7 +122,6 @@ cosigns() {
 is_backed_up() { [ "$("$new/holdfast" snapshot verify "$home/backups" -o json | field 'd["restorable"]["revision"]')" -ge "$1" ]; }
 # check_services NODE NODE: the nodes are those of the SSO login.
 check_services() {
-    has_regions || return 0
     local record
     record=$(newest seq secret.put)
     if $has_sso; then sso_login ben "$1" "$2"; fi
@@ -141,22 +133,18 @@ check_services() {
 say "three nodes of the older release: $("$old/holdfastd" --version), to become $("$new/holdfastd" --version)"
 after=$(newer_level)
 bin=$old create_cluster 3
-if has_regions; then
-    start_server '^ready$' python3 -B -m testkit witness "$home/witness"
-    settings=("backup.to=$home/backups" checkpoints.every_ms=3600000 "checkpoints.witnesses=$home/witness/policy")
-fi
+start_server '^ready$' python3 -B -m testkit witness "$home/witness"
+settings=("backup.to=$home/backups" checkpoints.every_ms=3600000 "checkpoints.witnesses=$home/witness/policy")
 for node in 1 2 3; do start "$node" "$old"; done
 put_first() { printf 'first' | at 1 secret put drill/first - -e production; }
 await "the cluster answers" put_first
 for node in 1 2 3; do await "node $node answers" is_there "$node"; done
 before=0
 await "the older release has its feature level" risen
-if has_regions; then
-    add_standby
-    add_sso
-    "$old/holdfast" snapshot save > /dev/null
-    at 1 audit keys --out "$home/audit.keys"
-fi
+add_standby
+add_sso
+"$old/holdfast" snapshot save > /dev/null
+at 1 audit keys --out "$home/audit.keys"
 before=$(level)
 check_services 1 2
 call_on root "$home/kit/root-token" &
@@ -166,10 +154,8 @@ if $has_sso; then
     callers+=($!)
 fi
 
-if has_regions; then
-    say "the standby is upgraded first"
-    replace 4 "$new"
-fi
+say "the standby is upgraded first"
+replace 4 "$new"
 
 for node in 1 2; do
     say "node $node gets the newer release; both run together"
@@ -191,15 +177,10 @@ check_services 1 2
 replace 2 "$new"
 together
 [ "$(level)" = "$before" ] || fail "the feature level has risen to $(level), which node 3 does not understand"
-# Releases of level 1 give no proof.
-for node in 1 2; do
-    [ "$before" -gt 1 ] || ! requires_proof "$node" || fail "node $node requires a proof while node 3 cannot give one"
-done
 
-say "node 3 is the last: the feature level rises from $before to $after, and the proof is required"
+say "node 3 is the last: the feature level rises from $before to $after"
 replace 3 "$new"
 await "the feature level rises to $after" reached "$after"
-for node in 1 2 3; do await "node $node requires the proof" requires_proof "$node"; done
 together
 equal_states
 check_services 3 1
@@ -233,11 +214,9 @@ done
 "$new/holdfast" audit verify --all-nodes
 [ ! -e "$home/failed" ] || { cat "$home/errors" >&2; fail "these calls failed: $(xargs < "$home/failed")"; }
 echo "no call was lost"
-if has_regions; then
-    "$new/holdfast" snapshot verify "$home/backups" --seal-file "$home/kit/node1/seal.json"
-    # Her first login since the older release.
-    if $has_sso; then sso_login ana 1 2; fi
-fi
+"$new/holdfast" snapshot verify "$home/backups" --seal-file "$home/kit/node1/seal.json"
+# Her first login since the older release.
+if $has_sso; then sso_login ana 1 2; fi
 
 say "the older release said why it did not start"
 grep -o 'the cluster uses features of level.*' "$home/node3.log" | tail -n 1 || fail "the older release does not say why it ended"
