@@ -1,6 +1,6 @@
 //! Refuses a feature level below this build's outside the migration and the readers of stored data. Nothing else may depend on one.
 //!
-//! Raising `LEVEL` therefore turns the previous release's gates into findings.
+//! Raising `NEWEST_LEVEL` therefore turns the previous release's gates into findings.
 
 use std::collections::HashSet;
 
@@ -13,7 +13,7 @@ use crate::{
 const RULE: &str = "levels";
 const SERVER: [&str; 3] = ["node/", "raft/", "storage/"];
 /// The name of the constant with this build's level.
-const CURRENT: &str = "LEVEL";
+const CURRENT: &str = "NEWEST_LEVEL";
 const ADVICE: &str =
     "delete the gate if it serves a decision. If stored data needs it, name a predicate in the crate's `stored/`";
 
@@ -48,7 +48,7 @@ pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
 
 fn constants_in(source: &Source) -> impl Iterator<Item = Constant<'_>> {
     source.tokens.array_windows().filter_map(|[keyword, name, _, kind, _, value]| {
-        let is_level = keyword.text == "const" && kind.text == "u32" && name.text.split('_').any(|word| word == CURRENT);
+        let is_level = keyword.text == "const" && kind.text == "u32" && name.text.split('_').any(|word| word == "LEVEL");
         is_level.then_some(Constant { name: &name.text, value: &value.text })
     })
 }
@@ -82,7 +82,7 @@ mod tests {
     use super::*;
     use crate::source::source;
 
-    const CONSTANTS: &str = "const LEVEL: u32 = 20; const NEW_LEVEL: u32 = LEVEL; const LEVEL_MIN: u32 = 19; \
+    const CONSTANTS: &str = "const NEWEST_LEVEL: u32 = 20; const NEW_LEVEL: u32 = NEWEST_LEVEL; const LEVEL_MIN: u32 = 19; \
                              const PEOPLE_LEVEL: u32 = 12; const KEYS_LEVEL: u32 = PEOPLE_LEVEL;";
 
     fn is_refused(path: &str, code: &str) -> bool {
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn the_current_level_an_empty_state_and_other_numbers_are_allowed() {
-        for code in ["level >= NEW_LEVEL", "level < 20", "level == 0", "level >= LEVEL && tries < 3", "f(3, level)"] {
+        for code in ["level >= NEW_LEVEL", "level < 20", "level == 0", "level >= NEWEST_LEVEL && tries < 3", "f(3, level)"] {
             assert!(!is_refused("node/core/src/engine.rs", code), "{code}");
         }
     }
