@@ -72,10 +72,9 @@ impl Pkcs11Kms {
         let (Some(module), Some(pin_file)) = (access.module.clone(), &access.pin_file) else {
             return Err(KmsError::Settings("set seal.pkcs11_module and seal.pkcs11_pin_file".to_owned()));
         };
-        let text = Zeroizing::new(read("seal.pkcs11_pin_file", pin_file)?);
-        let pin = Zeroizing::new(
-            String::from_utf8_lossy(&text).trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned(),
-        );
+        let bytes = Zeroizing::new(read("seal.pkcs11_pin_file", pin_file)?);
+        let text = proto_text::decode(&bytes).map_err(|error| KmsError::Settings(format!("seal.pkcs11_pin_file: {error}")))?;
+        let pin = Zeroizing::new(text.trim_end_matches(['\r', '\n']).to_owned());
         if pin.is_empty() {
             return Err(KmsError::Settings("the file in seal.pkcs11_pin_file is empty".to_owned()));
         }

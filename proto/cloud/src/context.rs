@@ -62,8 +62,10 @@ impl Node {
 
 /// Reads a token from a file. Call it for every login, because Kubernetes replaces such files.
 pub async fn read_token_file(path: &str) -> Result<Zeroizing<String>, StoreError> {
-    let text = tokio::fs::read_to_string(path).await.map(Zeroizing::new).map_err(|error| {
-        StoreError::new(ErrorKind::Unauthenticated, format!("cannot read this node's identity from {path}: {error}"))
-    })?;
-    Ok(Zeroizing::new(text.trim_start_matches('\u{feff}').trim().to_owned()))
+    let unreadable = |cause: String| {
+        StoreError::new(ErrorKind::Unauthenticated, format!("cannot read this node's identity from {path}: {cause}"))
+    };
+    let bytes = Zeroizing::new(tokio::fs::read(path).await.map_err(|error| unreadable(error.to_string()))?);
+    let text = proto_text::decode(&bytes).map_err(|error| unreadable(error.to_string()))?;
+    Ok(Zeroizing::new(text.trim().to_owned()))
 }

@@ -23,8 +23,9 @@ pub struct Credential(Value);
 
 impl Credential {
     pub fn parse(bytes: &[u8]) -> Result<Credential, StoreError> {
-        let text = std::str::from_utf8(bytes).map_err(|_| StoreError::misconfigured("the credential is not UTF-8 text"))?;
-        let text = text.trim_start_matches('\u{feff}').trim();
+        let text = proto_text::decode(bytes)
+            .map_err(|error| StoreError::misconfigured(format!("the credential is not UTF-8 text: {error}")))?;
+        let text = text.trim();
         if !text.starts_with('{') {
             if !text.bytes().all(|byte| byte.is_ascii_graphic()) {
                 let message =

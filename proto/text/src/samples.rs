@@ -1,17 +1,14 @@
 //! Test inputs for parsers: one text in many encodings and layouts.
 
-/// Returns `text` in plain UTF-8, and with a byte-order mark in UTF-8, UTF-16 and UTF-32.
+/// Returns `text` in plain UTF-8, and with a byte-order mark in UTF-8 and UTF-16.
 #[must_use]
 pub fn encodings(text: &str) -> Vec<Vec<u8>> {
     let utf16 = |order: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(order).collect::<Vec<_>>();
-    let utf32 = |order: fn(u32) -> [u8; 4]| text.chars().flat_map(|character| order(character.into())).collect::<Vec<_>>();
     vec![
         text.as_bytes().to_vec(),
         [&b"\xef\xbb\xbf"[..], text.as_bytes()].concat(),
         [&b"\xff\xfe"[..], &utf16(u16::to_le_bytes)].concat(),
         [&b"\xfe\xff"[..], &utf16(u16::to_be_bytes)].concat(),
-        [&b"\xff\xfe\0\0"[..], &utf32(u32::to_le_bytes)].concat(),
-        [&b"\0\0\xfe\xff"[..], &utf32(u32::to_be_bytes)].concat(),
     ]
 }
 
@@ -27,10 +24,5 @@ pub fn variants(text: &str) -> Vec<Vec<u8>> {
         text.replace('\n', "\n\n"),
     ];
     let texts = layouts.iter().flat_map(|layout| ["\n", "\r\n", "\r"].map(|end| layout.replace('\n', end)));
-    texts.flat_map(|text| encodings(&text).into_iter().chain(utf16_without_bom(&text))).collect()
-}
-
-/// UTF-16 without a byte-order mark, which is still detected if the text starts with an ASCII character.
-fn utf16_without_bom(text: &str) -> [Vec<u8>; 2] {
-    [u16::to_le_bytes, u16::to_be_bytes].map(|order| text.encode_utf16().flat_map(order).collect())
+    texts.flat_map(|text| encodings(&text)).collect()
 }

@@ -47,7 +47,7 @@ pub(super) fn parse_key(line: &str) -> Result<String, &'static str> {
     if line.contains("PRIVATE KEY") {
         return Err("is a private key: give the file that ends in .pub");
     }
-    let line = line.trim_start_matches('\u{feff}').trim();
+    let line = proto_text::strip_bom(line).trim();
     if line.lines().count() > 1 {
         return Err("has several lines: give each key by itself");
     }
@@ -71,7 +71,7 @@ pub(super) fn verify(armored: &str, text: String) -> Result<Signature, String> {
     let unreadable = || {
         "the signature is not in the format of `ssh-keygen -Y sign`, which begins with -----BEGIN SSH SIGNATURE-----".to_owned()
     };
-    let lines: Vec<&str> = armored.trim_start_matches('\u{feff}').trim().lines().map(str::trim).collect();
+    let lines: Vec<&str> = proto_text::strip_bom(armored).trim().lines().map(str::trim).collect();
     let signature = SshSig::from_pem(lines.join("\n")).map_err(|_| unreadable())?;
     let key = PublicKey::new(signature.public_key().clone(), "");
     if !is_supported(&key.algorithm()) {

@@ -10,8 +10,6 @@ use proto_mask::VALUE_BYTES_MIN;
 use reqwest::header::{HeaderName, HeaderValue};
 use zeroize::Zeroizing;
 
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
-
 /// The header with the key, and the mask that hides the key in the response.
 pub(super) struct Credential {
     pub(super) name: HeaderName,
@@ -44,7 +42,7 @@ pub(super) fn sendable_key(value: Option<&v1::Value>, field: &str, header: &KeyH
     let stored = select(value, field)?;
     // `echo`, editors and pasting add these.
     let trimmed = stored.trim_ascii();
-    let key = trimmed.strip_prefix(BYTE_ORDER_MARK).unwrap_or(trimmed).trim_ascii();
+    let key = str::from_utf8(trimmed).map_or(trimmed, |text| proto_text::strip_bom(text).as_bytes()).trim_ascii();
     // A shorter key could not be masked.
     if !(VALUE_BYTES_MIN..=KEY_BYTES_MAX).contains(&key.len()) {
         return Err(format!("a key must have {VALUE_BYTES_MIN} to {KEY_BYTES_MAX} bytes"));

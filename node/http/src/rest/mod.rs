@@ -29,7 +29,7 @@ use endpoints::{Body, OPERATIONS, Operation};
 use node_core::status::OUTCOME;
 use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
-use proto_text::{decode, has_bom};
+use proto_text::decode;
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use stream::Framing;
@@ -175,9 +175,8 @@ async fn read_json_text(headers: &HeaderMap, body: axum::body::Body) -> Result<S
         return Err(HttpError { status, code: StatusCode::UNSUPPORTED_MEDIA_TYPE });
     }
     let bytes: Vec<u8> = body::read(body).await?.into();
-    // PowerShell and Notepad write a byte order mark.
-    let text = if has_bom(&bytes) { decode(&bytes).ok().map(|text| text.to_string()) } else { String::from_utf8(bytes).ok() };
-    text.ok_or_else(|| HttpError::invalid("the body is not valid JSON: it is not UTF-8"))
+    let text = decode(&bytes).map_err(|error| HttpError::invalid(format!("the body is not valid JSON: {error}")))?;
+    Ok(text.to_string())
 }
 
 /// Returns the message that the body maps to: the request itself, or one of its fields.

@@ -17,7 +17,9 @@ pub(super) fn parse(body: &[u8], schema: &str) -> Result<Object, ScimError> {
         let detail = format!("a request body can be at most {} KiB", limits::SCIM_BODY_BYTES_MAX >> 10);
         return Err(ScimError::new(StatusCode::PAYLOAD_TOO_LARGE, detail));
     }
-    let parsed = serde_json::from_slice(body.strip_prefix(b"\xef\xbb\xbf").unwrap_or(body));
+    let text =
+        proto_text::decode(body).map_err(|error| ScimError::syntax(format!("the body is not valid JSON in UTF-8: {error}")))?;
+    let parsed = serde_json::from_str(&text);
     let Lowercase(Value::Object(message)) =
         parsed.map_err(|error| ScimError::syntax(format!("the body is not valid JSON in UTF-8: {error}")))?
     else {

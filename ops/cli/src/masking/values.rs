@@ -34,7 +34,7 @@ pub(crate) fn values_to_mask(plain: &Plain, unmasked: &[&[u8]]) -> Vec<Value> {
 }
 
 fn parse_json(value: &[u8]) -> Option<Node> {
-    let text = std::str::from_utf8(value).ok()?.trim_start_matches('\u{feff}').trim();
+    let text = proto_text::strip_bom(str::from_utf8(value).ok()?).trim();
     if !text.starts_with(['{', '[', '"']) {
         return None;
     }

@@ -20,7 +20,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto-record", Some(&[])),
     ("proto-text", Some(&[])),
     (ALWAYS_ALLOWED, Some(&[])),
-    ("proto-cloud", Some(&[])),
+    ("proto-cloud", Some(&["proto-text"])),
     ("proto-client", Some(&["proto", "proto-cloud", "proto-reason", "proto-text"])),
     ("proto-proof", Some(&["proto-record"])),
     ("storage-crypto", Some(&["proto-record"])),
@@ -30,7 +30,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("node-domain", Some(&["proto-reason", "proto-record"])),
     ("node-domain-tests", Some(&["node-domain", "proto-reason", "proto-record"])),
     ("node-adapters", Some(&["proto-cloud", "storage-crypto"])),
-    ("node-kms", Some(&["storage-crypto", "node-adapters"])),
+    ("node-kms", Some(&["proto-text", "storage-crypto", "node-adapters"])),
     (
         "node-core",
         Some(&[
@@ -113,7 +113,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
             "node-http",
         ]),
     ),
-    ("ops-scan", Some(&[])),
+    ("ops-scan", Some(&["proto-text"])),
     (
         "ops-cli",
         Some(&[

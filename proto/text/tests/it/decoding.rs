@@ -1,14 +1,19 @@
 //! Decoding of every supported encoding, and line and column numbers.
 
 use proptest::prelude::*;
-use proto_text::{decode, line_column, samples::encodings};
+use proto_text::{decode, line_column, samples::encodings, strip_bom};
 
 #[test]
-fn utf_16_without_a_bom_is_detected_by_its_zero_bytes() {
-    let units: Vec<u8> = "A=ü\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    assert_eq!(*decode(&units).unwrap(), "A=ü\r\n");
-    let units: Vec<u8> = "A=ü\r\n".encode_utf16().flat_map(u16::to_be_bytes).collect();
-    assert_eq!(*decode(&units).unwrap(), "A=ü\r\n");
+fn utf_32_and_utf_16_without_a_mark_are_refused_by_name() {
+    for text in ["A=1\r\n", "\nA=ü", "\u{feff}A=1"] {
+        let utf32 = [u32::to_le_bytes, u32::to_be_bytes].map(|order| text.chars().map(u32::from).flat_map(order).collect());
+        let utf16 = [u16::to_le_bytes, u16::to_be_bytes].map(|order| strip_bom(text).encode_utf16().flat_map(order).collect());
+        let files: Vec<Vec<u8>> = [utf32, utf16].concat();
+        for bytes in files {
+            let reason = decode(&bytes).unwrap_err().reason;
+            assert!(reason.ends_with("UTF-32, or UTF-16 without a byte-order mark: save it as UTF-8"), "{bytes:?}: {reason}");
+        }
+    }
 }
 
 #[test]

@@ -26,7 +26,7 @@ pub(crate) fn prompt_secret(prompt: &str) -> Result<Zeroizing<String>, Failure> 
         read_line().map(Zeroizing::new).map_err(|error| failed(&error))?
     };
     // PowerShell begins what it pipes with a byte-order mark.
-    let text = text.trim_start_matches('\u{feff}').trim();
+    let text = proto_text::strip_bom(&text).trim();
     if text.is_empty() {
         return Err(Failure::usage(
             format!("no {prompt} was given"),

@@ -34,7 +34,7 @@ impl ServiceContext {
         let mut texts: BTreeMap<String, String> = fields.json.into_iter().filter_map(text).collect();
         // `holdfast put` keeps the line ending of a piped value, which no credential of a mount has.
         if let Some(password) = texts.get_mut("password").filter(|_| path.starts_with(PROVIDER_SECRETS)) {
-            *password = password.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']).to_owned();
+            *password = proto_text::strip_bom(password).trim_end_matches(['\r', '\n']).to_owned();
         }
         Ok(Some((secret.about.custom.clone(), texts)))
     }
