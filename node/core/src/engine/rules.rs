@@ -276,13 +276,19 @@ mod tests {
 
     /// A new version of the library must not change which values a stored rule accepts.
     #[test]
-    fn a_schema_that_0_5_0_stored_accepts_the_same_values() {
+    fn a_stored_schema_accepts_the_same_values() {
         let rule = |schema: Value| ValueRule { json_schema: Some(schema.to_string()), ..rule() };
         for (pattern, accepted, refused) in [
             ("^[^]]+$", "abc", "a]c"),
             ("^[]a]+$", "a]", "b"),
             ("^(.|\n)+;$", "one\r\ntwo;", "one"),
             (r"^(?=.*\d)\w+$", "größe1", "größe"),
+            (r"^\w+\d$", "abc1", "größe1"),
+            (r"^[\d\s]\S$", "\u{feff}\u{85}", "١a"),
+            ("(?s)^a.b$", "a\nb", "ab"),
+            (r"^[[a&&~~]\cJ$", "&\n", "b\n"),
+            (r"^[+--\w--]+$", "a,-", "."),
+            (r"^(a)?\1b$", "aab", "b"),
         ] {
             let rule = rule(serde_json::json!({ "properties": { "note": { "pattern": pattern } } }));
             let violation = |text: &str| broken(rule.clone(), &fields(&[("note", &Value::from(text).to_string())]), true);
@@ -290,8 +296,35 @@ mod tests {
             assert_eq!(violation(refused).as_deref(), Some("the value does not match the schema at /note"), "{pattern}");
         }
         let draft_4 = "http://json-schema.org/draft-04/schema#";
-        let forbidden_field = rule(serde_json::json!({ "$schema": draft_4, "properties": { "legacy": { "enum": [] } } }));
+        let forbidden_field = rule(serde_json::json!({ "$schema": draft_4, "properties": { "retired": { "enum": [] } } }));
         assert_eq!(broken(forbidden_field, &fields(&[("note", "1")]), true), None);
+    }
+
+    #[test]
+    fn only_patterns_are_translated_and_references_follow_them() {
+        let schema = serde_json::json!({
+            "$schema": "http://json-schema.org/draft-07/schema#",
+            "patternProperties": { r"^a\d$": { "type": "integer" }, "^a[0-9]$": { "minimum": 5 } },
+            "properties": {
+                "same": { "$ref": "#/patternProperties/%5Ea%5Cd$" },
+                "const": { "pattern": r"^\d$" },
+                "fixed": { "const": { "pattern": r"\d" } },
+                "expression": { "format": "regex" },
+            },
+        });
+        let rule = ValueRule { json_schema: Some(schema.to_string()), ..rule() };
+        check_rule(&rule).unwrap();
+        for (name, accepted, refused) in [
+            ("a1", "5", "4"),
+            ("a1", "5", "5.5"),
+            ("same", "4", "4.5"),
+            ("const", r#""1""#, r#""١""#),
+            ("fixed", r#"{"pattern": "\\d"}"#, r#"{"pattern": "[0-9]"}"#),
+            ("expression", r#""[^]""#, r#""(?P<a>b)""#),
+        ] {
+            assert_eq!(broken(rule.clone(), &fields(&[(name, accepted)]), true), None, "{name}");
+            assert!(broken(rule.clone(), &fields(&[(name, refused)]), true).is_some(), "{name}");
+        }
     }
 
     #[test]

@@ -1,8 +1,13 @@
 //! Validates structured values against JSON schemas.
 
-use super::REGEX_BYTES_MAX;
-use serde_json::Value;
+mod pattern;
 
+use super::REGEX_BYTES_MAX;
+use jsonschema::{FancyRegex, PatternOptions, PatternSyntax, Registry};
+use serde_json::{Value, json};
+
+/// The base for references in a schema without `$id`.
+const SCHEMA_URI: &str = "json-schema:///rule";
 /// Maximum regular expressions in one schema. Each takes time to compile, on every node.
 pub(super) const PATTERNS_MAX: usize = 64;
 
@@ -10,7 +15,7 @@ pub(super) struct Schema(jsonschema::Validator);
 
 impl Schema {
     pub(super) fn compile(text: &str) -> Result<Schema, String> {
-        jsonschema::validator_for(&parse(text)?).map(Schema).map_err(|_| invalid_schema())
+        build(parse(text)?, PatternOptions::fancy_regex()).ok_or_else(invalid_schema)
     }
 
     /// Like `compile`, with the limits that apply to new schemas.
@@ -19,14 +24,29 @@ impl Schema {
         if count_patterns(&schema) > PATTERNS_MAX {
             return Err(format!("a schema can contain at most {PATTERNS_MAX} regular expressions"));
         }
-        let bounded = jsonschema::PatternOptions::fancy_regex().size_limit(REGEX_BYTES_MAX);
-        jsonschema::options().with_pattern_options(bounded).build(&schema).map(drop).map_err(|_| invalid_schema())
+        jsonschema::meta::validate(&schema).map_err(|_| invalid_schema())?;
+        build(schema, PatternOptions::fancy_regex().size_limit(REGEX_BYTES_MAX)).map(drop).ok_or_else(invalid_schema)
     }
 
     /// Returns the path of the first validation error. The validator's own message would quote the value.
     pub(super) fn first_error(&self, value: &Value) -> Option<String> {
         Some(self.0.iter_errors(value).next()?.instance_path().to_string())
     }
+}
+
+/// Only new schemas are checked against their meta-schema, so a stricter one cannot invalidate a stored rule. The library checks
+/// the root that it is given, which is why that is a reference.
+fn build(mut schema: Value, patterns: PatternOptions<FancyRegex>) -> Option<Schema> {
+    pattern::translate_all(&mut schema);
+    let mut root = json!({ "$ref": SCHEMA_URI });
+    if let Some(draft) = schema.get("$schema") {
+        root["$schema"] = draft.clone();
+    }
+    let registry = Registry::new().add(SCHEMA_URI, &schema).ok()?.prepare().ok()?;
+    let options = jsonschema::options().with_registry(&registry).with_pattern_options(patterns.syntax(PatternSyntax::Engine));
+    // With the engine's syntax, `"format": "regex"` would stop asking for that of ECMA-262.
+    let options = options.with_format("regex", |text: &str| jsonschema::draft7::meta::is_valid(&json!({ "pattern": text })));
+    options.build(&root).ok().map(Schema)
 }
 
 fn parse(text: &str) -> Result<Value, String> {
