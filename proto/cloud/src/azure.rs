@@ -1,15 +1,17 @@
 //! Tokens from Microsoft Entra ID: by client secret, workload identity or managed identity.
 
 use parking_lot::Mutex;
+use reqsign_azure_storage::{ClientSecretCredentialProvider, ImdsCredentialProvider, WorkloadIdentityCredentialProvider};
 use reqwest::{Method, Url};
 use zeroize::Zeroizing;
 
 use crate::context::{Node, read_token_file};
 use crate::credential::{Credential, missing_fields};
-use crate::http::{self, Effect, Http, query};
+use crate::exchange::{Exchange, lifetime_s};
+use crate::http::{self, Effect, Http};
 use crate::options::is_identifier;
 use crate::token_cache::Token;
-use crate::token_source::{TokenSource, read_token, request_token};
+use crate::token_source::TokenSource;
 use crate::{ErrorKind, Options, Reply, StoreError};
 
 /// The version of Key Vault's API.
@@ -23,7 +25,6 @@ const CLOUDS: [(&str, &str); 3] = [
 const INSTANCE_ADDRESS: &str = "http://169.254.169.254";
 /// How long a managed identity endpoint may answer 404 or 410 while it is updated: `imds.py` of azure-identity.
 const UPDATE_S_MAX: i64 = 70;
-const JWT_BEARER: &str = "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
 
 pub struct Entra {
     /// `None`: the node's identity.
@@ -101,56 +102,59 @@ impl Entra {
     async fn machine_token(&self, http: &Http, domain: &str, resource: &str) -> Result<Token, StoreError> {
         let Some(file) = self.node.variable("AZURE_FEDERATED_TOKEN_FILE") else { return self.managed_identity(resource).await };
         let jwt = read_token_file(&file).await?;
-        let proof = [("client_assertion_type", JWT_BEARER), ("client_assertion", &jwt)];
-        self.client_credentials(http, domain, resource, &proof).await.map_err(|error| error.redact(&jwt))
+        let application = self.application(domain)?;
+        let provider = WorkloadIdentityCredentialProvider::new()
+            .with_authority_host(application.authority)
+            .with_tenant_id(application.tenant)
+            .with_client_id(application.client_id)
+            .with_subject_token(jwt.as_str())
+            .with_scope(format!("{resource}/.default"));
+        bearer_token(Exchange::new(http).provide(provider).await?)
     }
 
-    async fn client_credentials(
-        &self,
-        http: &Http,
-        domain: &str,
-        resource: &str,
-        proof: &[(&str, &str)],
-    ) -> Result<Token, StoreError> {
+    fn application(&self, domain: &str) -> Result<Application<'_>, StoreError> {
         let (Some(tenant), Some(client_id)) = (&self.tenant, &self.client_id) else {
             let message = "workload identity needs AZURE_TENANT_ID and AZURE_CLIENT_ID on the node, or --tenant and --client-id";
             return Err(StoreError::misconfigured(message));
         };
         let unknown = || StoreError::misconfigured(format!("the login host for {domain} is not known. Set --auth-endpoint"));
         let authority = self.authority.as_deref().or(login_host(domain)).ok_or_else(unknown)?;
-        let scope = format!("{resource}/.default");
-        let mut fields = vec![("grant_type", "client_credentials"), ("client_id", client_id), ("scope", &scope)];
-        fields.extend(proof);
-        request_token(http.form(&format!("{authority}/{tenant}/oauth2/v2.0/token"), &fields)).await
+        Ok(Application { authority, tenant, client_id })
     }
 
     /// App Service and Container Apps have an endpoint of their own. Virtual machines use the instance metadata service.
     async fn managed_identity(&self, resource: &str) -> Result<Token, StoreError> {
         let variable = |name: &str| self.node.variable(name);
-        let (url, version, header, proof) = match (variable("IDENTITY_ENDPOINT"), variable("IDENTITY_HEADER")) {
-            (Some(url), Some(proof)) => (url, "2019-08-01", "x-identity-header", proof),
-            _ => {
-                let address = variable("AZURE_POD_IDENTITY_AUTHORITY_HOST").unwrap_or_else(|| INSTANCE_ADDRESS.to_owned());
-                (
-                    format!("{}/metadata/identity/oauth2/token", address.trim_end_matches('/')),
-                    "2018-02-01",
-                    "metadata",
-                    "true".into(),
-                )
-            }
-        };
-        let mut fields = vec![("api-version", version), ("resource", resource)];
-        fields.extend(self.client_id.as_deref().map(|id| ("client_id", id)));
-        let request = Http::direct()?.request(Method::GET, &format!("{url}?{}", query(&fields))).header(header, proof);
-        let response = http::send(request, Effect::Reads).await?;
+        let mut provider = ImdsCredentialProvider::new().with_resource(resource);
+        let mut exchange = Exchange::direct()?.with_variable("AZURE_CLIENT_ID", self.client_id.clone().unwrap_or_default());
+        if let (Some(url), Some(proof)) = (variable("IDENTITY_ENDPOINT"), variable("IDENTITY_HEADER")) {
+            exchange = exchange.with_variable("IDENTITY_ENDPOINT", url).with_variable("IDENTITY_HEADER", proof);
+        } else {
+            let address = variable("AZURE_POD_IDENTITY_AUTHORITY_HOST").unwrap_or_else(|| INSTANCE_ADDRESS.to_owned());
+            provider = provider.with_endpoint(format!("{}/metadata/identity/oauth2/token", address.trim_end_matches('/')));
+        }
+        let issued = exchange.provide(provider).await;
         let now_s = self.node.now().as_second();
         let mut since_s = self.updating_since_s.lock();
-        *since_s = matches!(response.status, 404 | 410).then_some(since_s.unwrap_or(now_s));
-        if since_s.is_some_and(|since_s| now_s - since_s <= UPDATE_S_MAX) {
-            return Err(response.error(ErrorKind::Throttled, "cannot issue a token for the managed identity yet"));
+        match issued {
+            Ok(credential) => {
+                *since_s = None;
+                bearer_token(credential)
+            }
+            Err(error) if matches!(error.status, Some(404 | 410)) && now_s - *since_s.get_or_insert(now_s) <= UPDATE_S_MAX => {
+                let message = format!("the managed identity has no token yet: {error}");
+                Err(StoreError { kind: ErrorKind::Throttled, message, ..error })
+            }
+            Err(error) => Err(error),
         }
-        read_token(response)
     }
+}
+
+/// An app registration, and where it logs in.
+struct Application<'a> {
+    authority: &'a str,
+    tenant: &'a str,
+    client_id: &'a str,
 }
 
 impl TokenSource for Entra {
@@ -158,11 +162,25 @@ impl TokenSource for Entra {
         Box::pin(async move {
             let domain = self.token_domain(http).await?;
             let resource = format!("https://{domain}");
-            if let Some(secret) = &self.client_secret {
-                return self.client_credentials(http, &domain, &resource, &[("client_secret", secret)]).await;
-            }
-            self.machine_token(http, &domain, &resource).await
+            let Some(secret) = &self.client_secret else { return self.machine_token(http, &domain, &resource).await };
+            let application = self.application(&domain)?;
+            let provider = ClientSecretCredentialProvider::new()
+                .with_authority_host(application.authority)
+                .with_tenant_id(application.tenant)
+                .with_client_id(application.client_id)
+                .with_client_secret(secret.as_str())
+                .with_scope(format!("{resource}/.default"));
+            bearer_token(Exchange::new(http).provide(provider).await?)
         })
+    }
+}
+
+fn bearer_token(credential: reqsign_azure_storage::Credential) -> Result<Token, StoreError> {
+    match credential {
+        reqsign_azure_storage::Credential::BearerToken { token, expires_in } if !token.is_empty() => {
+            Ok(Token::new(&Zeroizing::new(token), Some(lifetime_s(expires_in))))
+        }
+        _ => Err(StoreError::malformed("access_token")),
     }
 }
 

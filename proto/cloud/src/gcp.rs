@@ -1,16 +1,18 @@
 //! Access tokens from Google: by service account key, user login, impersonation, workload identity federation, or the metadata server.
 
-use aws_lc_rs::rand::SystemRandom;
-use aws_lc_rs::signature::{RSA_PKCS1_SHA256, RsaKeyPair};
-use data_encoding::BASE64URL_NOPAD;
-use reqwest::{Method, RequestBuilder, Url};
-use rustls::pki_types::PrivatePkcs8KeyDer;
-use rustls::pki_types::pem::PemObject as _;
+use reqsign_core::SignRequest as _;
+use reqsign_google::{
+    ExternalAccountConfig, ExternalAccountCredentialProvider, RequestSigner, SelfSignedJwtCredentialProvider, ServiceAccount,
+    ServiceAccountTokenCredentialProvider, VmMetadataCredentialProvider,
+};
+use reqwest::{Method, Url};
 use serde_json::{Value, json};
 use zeroize::Zeroizing;
 
 use crate::context::{Node, read_token_file};
 use crate::credential::{Credential, missing_fields};
+use crate::crypto::rsa_key;
+use crate::exchange::{Exchange, lifetime_s};
 use crate::http::{self, Effect, Http, required};
 use crate::options::is_loopback;
 use crate::token_cache::Token;
@@ -53,7 +55,7 @@ impl OAuth {
         if let Some(source) = credential.source() {
             self.check_stored(&source)?;
         } else if !(is_user(credential) || (has("audience") && has("subject_token"))) {
-            signing_key(credential)?;
+            service_account(credential)?;
         }
         let token_urls = ["token_uri", "token_url"].into_iter().filter(|_| self.settings.option("auth-endpoint").is_none());
         for field in token_urls.chain([IMPERSONATION_URL]) {
@@ -120,25 +122,13 @@ impl OAuth {
 
     /// The JWT bearer grant of RFC 7523.
     async fn service_account(&self, http: &Http, credential: &Credential) -> Result<Token, StoreError> {
-        let (key, email) = signing_key(credential)?;
-        let now_s = self.node.now().as_second();
-        let header = json!({ "alg": "RS256", "typ": "JWT", "kid": credential.field("private_key_id").unwrap_or_default() });
-        // Other universes have no token endpoint: their services accept the JWT itself (https://google.aip.dev/auth/4111).
-        let is_self_signed = other_universe(credential).is_some();
-        let (claim, value) = if is_self_signed { ("sub", email) } else { ("aud", TOKEN_URL) };
-        let claims = json!({ "iss": email, claim: value, "scope": SCOPE, "iat": now_s, "exp": now_s + LIFETIME_S as i64 });
-        let encode = |part: &Value| BASE64URL_NOPAD.encode(part.to_string().as_bytes());
-        let message = format!("{}.{}", encode(&header), encode(&claims));
-        let mut signature = vec![0; key.public_modulus_len()];
-        key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), message.as_bytes(), &mut signature)
-            .map_err(|_| StoreError::misconfigured("cannot sign with the credential's private_key"))?;
-        let jwt = Zeroizing::new(format!("{message}.{}", BASE64URL_NOPAD.encode(&signature)));
-        if is_self_signed {
-            return Ok(Token::new(&jwt, Some(LIFETIME_S)));
+        let account = service_account(credential)?;
+        if other_universe(credential).is_some() {
+            return self_signed_token(http, account).await;
         }
-        let fields = [("grant_type", "urn:ietf:params:oauth:grant-type:jwt-bearer"), ("assertion", &jwt)];
-        let request = http.form(&self.token_url(credential.field("token_uri"), TOKEN_URL), &fields);
-        request_token(request).await.map_err(|error| error.redact(&jwt))
+        // The assertion names the public endpoint as its audience, wherever it is sent.
+        let exchange = Exchange::new(http).with_url(self.token_url(credential.field("token_uri"), TOKEN_URL));
+        access_token(&exchange.provide(ServiceAccountTokenCredentialProvider::new(account).with_scope(SCOPE)).await?)
     }
 
     /// The token exchange of RFC 8693, and then the impersonation of a service account if one is named.
@@ -147,16 +137,10 @@ impl OAuth {
             Some(subject) => subject,
             None => subject_token(credential.nested("credential_source")).await?,
         };
-        let fields = [
-            ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
-            ("audience", audience),
-            ("scope", SCOPE),
-            ("requested_token_type", "urn:ietf:params:oauth:token-type:access_token"),
-            ("subject_token_type", credential.field("subject_token_type").unwrap_or("urn:ietf:params:oauth:token-type:jwt")),
-            ("subject_token", &subject),
-        ];
-        let request = http.form(&self.token_url(credential.field("token_url"), STS_URL), &fields);
-        let federated = request_token(request).await.map_err(|error| error.redact(&subject))?;
+        let subject_type = credential.field("subject_token_type").unwrap_or("urn:ietf:params:oauth:token-type:jwt");
+        let config = ExternalAccountConfig::new(audience, subject_type, self.token_url(credential.field("token_url"), STS_URL));
+        let provider = ExternalAccountCredentialProvider::from_subject_token(config, subject.as_str()).with_scope(SCOPE);
+        let federated = access_token(&Exchange::new(http).provide(provider).await?)?;
         if credential.field(IMPERSONATION_URL).is_some() {
             impersonate(http, credential, &federated).await
         } else {
@@ -175,25 +159,43 @@ impl TokenSource for OAuth {
                 let credential = Credential::parse(read_token_file(&file).await?.as_bytes())?;
                 return self.log_in(http, &credential).await;
             }
-            request_token(metadata_request(&self.node, "token")?).await
+            let provider = VmMetadataCredentialProvider::new().with_endpoint(metadata_host(&self.node)).with_scope(SCOPE);
+            access_token(&Exchange::direct()?.provide(provider).await?)
         })
     }
 }
 
 /// An ID token of the attached service account. `format=full` adds the claims about the instance.
 pub(crate) async fn identity_token(node: &Node, audience: &str) -> Result<Zeroizing<String>, StoreError> {
-    let path = format!("identity?{}", http::query(&[("audience", audience), ("format", "full")]));
-    let response = http::send(metadata_request(node, &path)?, Effect::Reads).await?;
+    let query = http::query(&[("audience", audience), ("format", "full")]);
+    let url = format!("http://{}/computeMetadata/v1/instance/service-accounts/default/identity?{query}", metadata_host(node));
+    let request = Http::direct()?.request(Method::GET, &url).header("metadata-flavor", "Google");
+    let response = http::send(request, Effect::Reads).await?;
     if !response.is_success() {
         return Err(response.error(ErrorKind::Unauthenticated, "issued no token. Attach a service account to this workload"));
     }
     Ok(Zeroizing::new(response.text().trim().to_owned()))
 }
 
-fn metadata_request(node: &Node, path: &str) -> Result<RequestBuilder, StoreError> {
-    let host = node.variable("GCE_METADATA_HOST").unwrap_or_else(|| METADATA_HOST.to_owned());
-    let url = format!("http://{host}/computeMetadata/v1/instance/service-accounts/default/{path}");
-    Ok(Http::direct()?.request(Method::GET, &url).header("metadata-flavor", "Google"))
+fn metadata_host(node: &Node) -> String {
+    node.variable("GCE_METADATA_HOST").unwrap_or_else(|| METADATA_HOST.to_owned())
+}
+
+fn access_token(credential: &reqsign_google::Credential) -> Result<Token, StoreError> {
+    let token = credential.token().filter(|token| !token.access_token().is_empty());
+    let token = token.ok_or_else(|| StoreError::malformed("access_token"))?;
+    Ok(Token::new(token.access_token(), Some(lifetime_s(token.expires_at()))))
+}
+
+/// Other universes have no token endpoint: their services accept a JWT of the account (<https://google.aip.dev/auth/4111>).
+async fn self_signed_token(http: &Http, account: ServiceAccount) -> Result<Token, StoreError> {
+    let exchange = Exchange::new(http);
+    let jwt = exchange.provide(SelfSignedJwtCredentialProvider::for_scope(account, SCOPE)).await?;
+    // reqsign reveals the JWT only as the header of a request. This one is never sent.
+    let (mut parts, ()) = ::http::Request::get(TOKEN_URL).body(()).expect("the URL is valid").into_parts();
+    let signed = RequestSigner::new("secretmanager").sign_request(&exchange.context(), &mut parts, Some(&jwt), None).await;
+    let bearer = parts.headers.get("authorization").and_then(|value| value.to_str().ok()?.strip_prefix("Bearer "));
+    Ok(Token::new(exchange.outcome(signed.map(|()| bearer))?, Some(LIFETIME_S)))
 }
 
 fn is_user(credential: &Credential) -> bool {
@@ -215,8 +217,7 @@ async fn impersonate(http: &Http, credential: &Credential, caller: &Token) -> Re
     Ok(Token::new(required(&body.map_err(|error| error.redact(&caller.secret))?, "accessToken")?, Some(LIFETIME_S)))
 }
 
-/// Returns the private key and the email address of a service account.
-fn signing_key(credential: &Credential) -> Result<(RsaKeyPair, &str), StoreError> {
+fn service_account(credential: &Credential) -> Result<ServiceAccount, StoreError> {
     let (Some(pem), Some(email)) = (credential.field("private_key"), credential.field("client_email")) else {
         return Err(missing_fields(
             "the fields of a service account key (private_key, client_email), or audience and subject_token",
@@ -224,9 +225,10 @@ fn signing_key(credential: &Credential) -> Result<(RsaKeyPair, &str), StoreError
     };
     // Keys that went through an environment variable often have their line breaks escaped.
     let pem = Zeroizing::new(pem.replace("\\n", "\n"));
-    let der = PrivatePkcs8KeyDer::from_pem_slice(pem.as_bytes()).ok();
-    let key = der.and_then(|der| RsaKeyPair::from_pkcs8(der.secret_pkcs8_der()).ok());
-    Ok((key.ok_or_else(|| StoreError::misconfigured("the credential's private_key is not an RSA key in PKCS #8 PEM"))?, email))
+    if rsa_key(pem.as_bytes()).is_none() {
+        return Err(StoreError::misconfigured("the credential's private_key is not an RSA key in PKCS #8 PEM"));
+    }
+    Ok(ServiceAccount::new(email, pem.as_str()).with_private_key_id(credential.field("private_key_id").unwrap_or_default()))
 }
 
 /// The token of another identity provider, from a file or a local URL.

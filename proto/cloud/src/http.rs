@@ -28,6 +28,7 @@ pub enum Effect {
 }
 
 /// A pool of connections.
+#[derive(Clone)]
 pub struct Http(Client);
 
 impl Http {

@@ -15,7 +15,9 @@ pub mod azure;
 pub mod context;
 #[doc(hidden)]
 pub mod credential;
+mod crypto;
 mod error;
+mod exchange;
 #[doc(hidden)]
 pub mod gcp;
 #[doc(hidden)]

@@ -1,24 +1,26 @@
 //! AWS credentials: access keys, the node's credential chain, and assumed roles. The KMS seal uses them too.
 
-use reqwest::{Method, RequestBuilder, Url};
-use serde_json::Value;
+use reqsign_aws_v4::{
+    AssumeRoleCredentialProvider, AssumeRoleWithWebIdentityCredentialProvider, ECSCredentialProvider, IMDSv2CredentialProvider,
+    IMDSv2RegionProvider, StaticCredentialProvider,
+};
+use reqwest::{RequestBuilder, Url};
 use zeroize::Zeroizing;
 
 use super::config::{Config, PROFILE_DEPTH_MAX, Purpose};
-use super::error_code::throttled;
 use super::sigv4::Signer;
 use crate::context::read_token_file;
 use crate::credential::{Credential, missing_fields};
-use crate::http::{self, Effect, FORM, Http, query, required};
+use crate::exchange::{Exchange, lifetime_s};
+use crate::http::{FORM, Http, query};
 use crate::options::is_loopback;
 use crate::token_cache::Token;
-use crate::{ErrorKind, Options, Reply, StoreError};
+use crate::{ErrorKind, Options, REQUEST_TIMEOUT, Reply, StoreError};
 
-pub(super) const STS_VERSION: (&str, &str) = ("Version", "2011-06-15");
+const SESSION_NAME_DEFAULT: &str = "holdfast";
 const CONTAINER_ADDRESS: &str = "http://169.254.170.2";
 /// The credential agents of ECS and EKS.
 const CONTAINER_HOSTS: [&str; 3] = ["169.254.170.2", "169.254.170.23", "[fd00:ec2::23]"];
-const ROLES_PATH: &str = "iam/security-credentials/";
 const UNSUPPORTED: [&str; 4] = ["sso_session", "sso_start_url", "login_session", "credential_process"];
 /// How long keys from a file are cached, since another program may replace them.
 const FILE_LIFETIME_S: u64 = 600;
@@ -43,6 +45,11 @@ fn stored_keys(credential: &Credential) -> Result<Token, StoreError> {
         (Some(id), Some(secret)) => Ok(keys(id, secret, credential.field("session_token"), None)),
         _ => Err(missing_fields("the fields access_key_id and secret_access_key")),
     }
+}
+
+fn temporary_keys(issued: reqsign_aws_v4::Credential) -> Token {
+    let secret = Zeroizing::new(issued.secret_access_key);
+    keys(&issued.access_key_id, &secret, issued.session_token.as_deref(), Some(lifetime_s(issued.expires_in)))
 }
 
 fn no_identity(why: &str) -> StoreError {
@@ -153,24 +160,42 @@ impl Provider {
         session: Option<&str>,
         external_id: Option<&str>,
     ) -> Result<Token, StoreError> {
-        let session = ("RoleSessionName", session.unwrap_or("holdfast"));
-        let mut fields = vec![("Action", "AssumeRole"), STS_VERSION, ("RoleArn", role), session];
-        fields.extend(external_id.map(|id| ("ExternalId", id)));
-        self.fetch_from_sts(self.sts_request(http, base, &fields)?).await.map_err(|error| error.redact(&base.session_token))
+        let exchange = Exchange::new(http);
+        let mut caller = StaticCredentialProvider::new(&base.access_key_id, &base.secret);
+        if !base.session_token.is_empty() {
+            caller = caller.with_session_token(&base.session_token);
+        }
+        let signer = reqsign_core::Signer::new(exchange.context(), caller, self.sts_signer().request_signer());
+        let mut provider = AssumeRoleCredentialProvider::new(role.to_owned(), signer)
+            .with_role_session_name(session.unwrap_or(SESSION_NAME_DEFAULT).to_owned())
+            .with_region(self.settings.option("region").unwrap_or_default().to_owned())
+            .with_sts_endpoint(&self.sts_url);
+        if let Some(id) = external_id {
+            provider = provider.with_external_id(id.to_owned());
+        }
+        exchange.provide(provider).await.map(temporary_keys)
     }
 
-    pub(super) fn sts_request(&self, http: &Http, keys: &Token, fields: &[(&str, &str)]) -> Result<RequestBuilder, StoreError> {
-        let signer = Signer::new("sts", &self.settings, self.config.node.clone());
-        let request = http.request(Method::POST, &self.sts_url);
-        signer.sign(request, &self.sts_url, &[("content-type", FORM)], query(fields), keys, None)
+    fn sts_signer(&self) -> Signer {
+        Signer::new("sts", &self.settings, self.config.node.clone())
+    }
+
+    pub(super) async fn sts_request(
+        &self,
+        http: &Http,
+        keys: &Token,
+        fields: &[(&str, &str)],
+    ) -> Result<RequestBuilder, StoreError> {
+        self.sts_signer().sign(http, &self.sts_url, &[("content-type", FORM)], query(fields), keys, None).await
     }
 
     async fn web_identity(&self, http: &Http, file: &str, role: &str, session: Option<&str>) -> Result<Token, StoreError> {
-        let jwt = read_token_file(file).await?;
-        let session = ("RoleSessionName", session.unwrap_or("holdfast"));
-        let fields =
-            [("Action", "AssumeRoleWithWebIdentity"), STS_VERSION, ("RoleArn", role), session, ("WebIdentityToken", &jwt)];
-        self.fetch_from_sts(http.form(&self.sts_url, &fields)).await.map_err(|error| error.redact(&jwt))
+        let provider = AssumeRoleWithWebIdentityCredentialProvider::new()
+            .with_subject_token(read_token_file(file).await?.as_str())
+            .with_role_arn(role)
+            .with_role_session_name(session.unwrap_or(SESSION_NAME_DEFAULT).to_owned())
+            .with_sts_endpoint(&self.sts_url);
+        Exchange::new(http).provide(provider).await.map(temporary_keys)
     }
 
     /// ECS task roles and EKS Pod Identity.
@@ -186,68 +211,31 @@ impl Provider {
             Some(file) => Some(read_token_file(&file).await?),
             None => self.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN").map(Zeroizing::new),
         };
-        let mut request = Http::direct()?.request(Method::GET, &url);
+        let mut provider = ECSCredentialProvider::new().with_endpoint(url);
         if let Some(authorization) = authorization {
-            request = request.header("authorization", authorization.as_str());
+            provider = provider.with_auth_token(authorization.as_str());
         }
-        self.fetch_from_metadata(request).await.map(Some)
+        Ok(Some(temporary_keys(Exchange::direct()?.provide(provider).await?)))
     }
 
     async fn instance(&self) -> Result<Token, StoreError> {
-        let read = instance_metadata(&self.config).await?;
-        let roles = http::send(read(ROLES_PATH), Effect::Reads).await?;
-        let role = roles.text().lines().next().filter(|_| roles.is_success());
-        let role = role.ok_or_else(|| no_identity("the instance has no IAM role"))?.trim();
-        self.fetch_from_metadata(read(&format!("{ROLES_PATH}{role}"))).await
-    }
-
-    async fn fetch_from_metadata(&self, request: RequestBuilder) -> Result<Token, StoreError> {
-        let body = http::send(request, Effect::Reads).await?.into_login()?;
-        let id = required(&body, "AccessKeyId")?;
-        let secret = required(&body, "SecretAccessKey")?;
-        Ok(keys(id, secret, body["Token"].as_str(), Some(self.seconds_until(&body["Expiration"]))))
-    }
-
-    async fn fetch_from_sts(&self, request: RequestBuilder) -> Result<Token, StoreError> {
-        let response = http::send(request, Effect::Reads).await?;
-        if !response.is_success() {
-            return Err(throttled(&response).unwrap_or_else(|| response.refused_login()));
+        let provider = IMDSv2CredentialProvider::new().with_endpoint(metadata_address(&self.config)?);
+        match Exchange::direct()?.provide(provider).await {
+            Err(error) if error.status == Some(404) => Err(no_identity("the instance has no IAM role")),
+            issued => issued.map(temporary_keys),
         }
-        let element = |name: &str| response.element(name).ok_or_else(|| StoreError::malformed(name));
-        let lifetime_s = self.seconds_until(&element("Expiration")?.into());
-        Ok(keys(element("AccessKeyId")?, element("SecretAccessKey")?, Some(element("SessionToken")?), Some(lifetime_s)))
-    }
-
-    fn seconds_until(&self, time: &Value) -> u64 {
-        let left = |time: jiff::Timestamp| (time.as_second() - self.config.node.now().as_second()).try_into().unwrap_or(0);
-        time.as_str().and_then(|time| time.parse().ok()).map_or(FILE_LIFETIME_S, left)
     }
 }
 
-pub async fn instance_region(config: &Config) -> Option<String> {
-    request_instance_region(config).await.ok().flatten()
+pub async fn instance_region(config: &Config) -> Result<String, StoreError> {
+    let provider = IMDSv2RegionProvider::new().with_endpoint(metadata_address(config)?).with_timeout(2 * REQUEST_TIMEOUT);
+    let exchange = Exchange::direct()?;
+    exchange.outcome(provider.resolve_region(&exchange.context()).await)
 }
 
-pub(super) async fn request_instance_region(config: &Config) -> Result<Option<String>, StoreError> {
-    let read = instance_metadata(config).await?;
-    let response = http::send(read("placement/region"), Effect::Reads).await?;
-    Ok(response.is_success().then(|| response.text().to_owned()))
-}
-
-/// Opens an IMDSv2 session. The result builds the request for a path below `meta-data`.
-async fn instance_metadata(config: &Config) -> Result<impl Fn(&str) -> RequestBuilder, StoreError> {
+fn metadata_address(config: &Config) -> Result<String, StoreError> {
     let disabled = || no_identity("it has no keys, web identity or container role, and AWS_EC2_METADATA_DISABLED is set");
-    let address = config.metadata_address().ok_or_else(disabled)?;
-    let http = Http::direct()?;
-    let request = http.request(Method::PUT, &format!("{address}/latest/api/token")).header("content-length", 0);
-    let session = http::send(request.header("x-aws-ec2-metadata-token-ttl-seconds", 60), Effect::Reads).await?;
-    if !session.is_success() {
-        return Err(session.refused_login());
-    }
-    Ok(move |path: &str| {
-        let url = format!("{address}/latest/meta-data/{path}");
-        http.request(Method::GET, &url).header("x-aws-ec2-metadata-token", session.text().trim())
-    })
+    config.metadata_address().ok_or_else(disabled)
 }
 
 #[cfg(test)]

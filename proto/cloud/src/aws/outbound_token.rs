@@ -3,7 +3,7 @@
 use zeroize::Zeroizing;
 
 use super::config::{Config, Purpose};
-use super::credentials::{Provider, STS_VERSION, request_instance_region};
+use super::credentials::{Provider, instance_region};
 use super::error_code::{code, throttled};
 use crate::context::Node;
 use crate::http::{self, Effect, Http, Response};
@@ -20,10 +20,10 @@ pub(crate) async fn fetch(http: &Http, node: Node, audience: &str) -> Result<Zer
         return Err(StoreError::misconfigured(format!("AWS_PROFILE names the profile {name}, which does not exist")));
     }
     let region = match config.region() {
-        None => match request_instance_region(&config).await {
+        None => match instance_region(&config).await {
             // The metadata service is busy. If it is absent, the region has to be configured.
             Err(error) if error.kind == ErrorKind::Throttled || error.status == Some(503) => return Err(error),
-            found => found.ok().flatten(),
+            found => found.ok(),
         },
         region => region,
     };
@@ -33,12 +33,12 @@ pub(crate) async fn fetch(http: &Http, node: Node, audience: &str) -> Result<Zer
     let keys = provider.credentials(http).await?;
     let fields = [
         ("Action", "GetWebIdentityToken"),
-        STS_VERSION,
+        ("Version", "2011-06-15"),
         ("Audience.member.1", audience),
         ("DurationSeconds", LIFETIME_S),
         ("SigningAlgorithm", "ES384"),
     ];
-    let response = http::send(provider.sts_request(http, &keys, &fields)?, Effect::Reads).await;
+    let response = http::send(provider.sts_request(http, &keys, &fields).await?, Effect::Reads).await;
     response.and_then(|response| parse_token(&response)).map_err(|error| error.redact(&keys.session_token))
 }
 

@@ -1,13 +1,14 @@
-//! AWS Signature Version 4 for POST requests without a query.
+//! Signs POST requests with AWS Signature Version 4.
 
-use data_encoding::HEXLOWER;
-use hmac::{Hmac, KeyInit as _, Mac as _};
-use reqwest::{RequestBuilder, Url};
-use sha2::Sha256;
-use zeroize::Zeroizing;
+use reqsign_aws_v4::{Credential, PayloadChecksumMode, PayloadHash, PercentEncodingMode, RequestSigner};
+use reqsign_core::time::Timestamp;
+use reqsign_core::{Context, SignRequest as _};
+use reqwest::{Method, RequestBuilder, Url};
+use zeroize::Zeroize as _;
 
 use crate::context::Node;
-use crate::http::sha256_hex;
+use crate::crypto::AwsLc;
+use crate::http::{Http, sha256_hex};
 use crate::token_cache::Token;
 use crate::{Options, StoreError};
 
@@ -26,40 +27,42 @@ impl Signer {
         Signer { service, region: region.to_owned(), node }
     }
 
-    /// Adds `headers` (with lowercase names), the body and the signature to a request for `url`.
-    pub fn sign(
+    /// Builds a signed request for `url`.
+    pub async fn sign(
         &self,
-        request: RequestBuilder,
+        http: &Http,
         url: &str,
         headers: &[(&str, &str)],
         body: String,
         keys: &Token,
         server_time: Option<jiff::Timestamp>,
     ) -> Result<RequestBuilder, StoreError> {
-        let url = Url::parse(url).map_err(|_| StoreError::misconfigured("the endpoint is not a valid URL"))?;
-        let time = server_time.unwrap_or_else(|| self.node.now()).strftime("%Y%m%dT%H%M%SZ").to_string();
-        let mut headers = headers.to_vec();
-        headers.extend([("host", url.authority()), ("x-amz-date", time.as_str())]);
-        headers.extend((!keys.session_token.is_empty()).then_some(("x-amz-security-token", keys.session_token.as_str())));
-        headers.sort_unstable();
+        let invalid_url = || StoreError::misconfigured("the endpoint is not a valid URL");
+        let url = Url::parse(url).map_err(|_| invalid_url())?;
+        let hash = PayloadHash::new(sha256_hex(body.as_bytes())).expect("a hash in hex is visible ASCII");
+        let request = ::http::Request::post(url.as_str()).extension(hash);
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let (mut parts, ()) = request.body(()).map_err(|_| invalid_url())?.into_parts();
 
-        let names = headers.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(";");
-        let lines: String = headers.iter().map(|(name, value)| format!("{name}:{value}\n")).collect();
-        let canonical = format!("POST\n{}\n\n{lines}\n{names}\n{}", url.path(), sha256_hex(body.as_bytes()));
-        let scope = format!("{}/{}/{}/aws4_request", &time[..8], self.region, self.service);
-        let to_sign = format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{}", sha256_hex(canonical.as_bytes()));
-        let secret = Zeroizing::new(format!("AWS4{}", keys.secret.as_str()).into_bytes());
-        let signature = HEXLOWER.encode(&scope.split('/').chain([to_sign.as_str()]).fold(secret, |key, text| hmac(&key, text)));
-
-        let id = &keys.access_key_id;
-        let authorization = format!("AWS4-HMAC-SHA256 Credential={id}/{scope}, SignedHeaders={names}, Signature={signature}");
-        let request = headers.into_iter().fold(request, |request, (name, value)| request.header(name, value));
-        Ok(request.header("authorization", authorization).body(body))
+        let time = server_time.unwrap_or_else(|| self.node.now());
+        let signer = self.request_signer().with_time(Timestamp::from_second(time.as_second()).unwrap_or_default());
+        let mut credential = Credential {
+            access_key_id: keys.access_key_id.clone(),
+            secret_access_key: keys.secret.to_string(),
+            session_token: (!keys.session_token.is_empty()).then(|| keys.session_token.to_string()),
+            expires_in: None,
+        };
+        let signed = signer.sign_request(&Context::new().with_crypto(AwsLc), &mut parts, Some(&credential), None).await;
+        credential.secret_access_key.zeroize();
+        signed
+            .map_err(|_| StoreError::misconfigured("cannot sign the request: a key is empty or contains an invalid character"))?;
+        Ok(http.request(Method::POST, url.as_str()).headers(parts.headers).body(body))
     }
-}
 
-fn hmac(key: &[u8], text: &str) -> Zeroizing<Vec<u8>> {
-    let mut mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC accepts keys of any length");
-    mac.update(text.as_bytes());
-    Zeroizing::new(mac.finalize().into_bytes().to_vec())
+    /// reqsign's defaults are those of S3, which differs from all other services.
+    pub(super) fn request_signer(&self) -> RequestSigner {
+        RequestSigner::new(self.service, &self.region)
+            .with_percent_encoding_mode(PercentEncodingMode::Double)
+            .with_payload_checksum_mode(PayloadChecksumMode::NoHeader)
+    }
 }

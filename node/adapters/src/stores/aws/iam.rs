@@ -1,7 +1,7 @@
 //! Issues access keys of IAM users. They have no label, so a key whose reply was lost is indistinguishable from one that a person
 //! created.
 
-use reqwest::{Method, Url};
+use reqwest::Url;
 
 use super::credentials::keys;
 use super::session::{code, throttled};
@@ -61,9 +61,8 @@ impl Iam {
 
     async fn send(&self, service: &Service, key: &Token, fields: &[(&str, &str)]) -> Result<Response, TargetError> {
         let body = format!("{}&Version={}", query(fields), service.version);
-        let request = self.http.request(Method::POST, &service.url);
-        let signed =
-            service.signer.sign(request, &service.url, &[("content-type", FORM)], body, key, None).map_err(target_error)?;
+        let signed = service.signer.sign(&self.http, &service.url, &[("content-type", FORM)], body, key, None);
+        let signed = signed.await.map_err(target_error)?;
         let response = http::send(signed, Effect::Changes).await.map_err(target_error)?;
         throttled(&response).map_or(Ok(response), |error| Err(target_error(error)))
     }

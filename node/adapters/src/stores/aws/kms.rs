@@ -23,7 +23,7 @@ impl KmsClient {
     pub async fn connect(region: Option<&str>, endpoint: Option<&str>, context: StoreContext) -> Result<KmsClient, StoreError> {
         let config = Config::new(context.node.clone(), Purpose::Seal).with_files().await?;
         let region = match region.map(str::to_owned).or_else(|| config.region()) {
-            None => instance_region(&config).await,
+            None => instance_region(&config).await.ok(),
             region => region,
         };
         let region = region.ok_or_else(|| StoreError::misconfigured("no region: name it in the settings or in AWS_REGION"))?;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use jiff::fmt::rfc2822::DateTimeParser;
 pub(super) use proto_cloud::aws::error_code::{code, throttled};
-use reqwest::Method;
 use serde_json::Value;
 
 use super::config::{Config, Purpose};
@@ -86,8 +85,7 @@ impl Session {
             let mut server_time = None;
             loop {
                 let keys = self.keys().await?;
-                let unsigned = self.http.request(Method::POST, &url);
-                let signed = self.signer.sign(unsigned, &url, &headers, request.to_string(), &keys, server_time)?;
+                let signed = self.signer.sign(&self.http, &url, &headers, request.to_string(), &keys, server_time).await?;
                 let response = http::send(signed, effect).await.map_err(|error| error.redact(&keys.session_token))?;
                 if !REFUSED_CREDENTIALS.contains(&code(&response)) {
                     return throttled(&response).map_or(Ok(response), Err);

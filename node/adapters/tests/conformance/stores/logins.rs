@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
 
 use data_encoding::BASE64URL_NOPAD;
-use node_adapters::stores::{self, ErrorKind, KmsClient, StoreContext, StoreKind, StoreLogin};
+use node_adapters::stores::{self, ErrorKind, KmsClient, StoreContext, StoreError, StoreKind, StoreLogin};
 use serde_json::{Value, json};
 
 use super::cases::round_trip;
@@ -26,8 +26,16 @@ fn recorder(status: u16, headers: &str, body: &str) -> (String, mpsc::Receiver<S
 }
 
 fn node(variables: Pairs<'_>, now_ms: impl Fn() -> u64 + Send + Sync + 'static) -> StoreContext {
+    node_with(node_adapters::http_client::builder().no_proxy(), variables, now_ms)
+}
+
+fn node_with(
+    client: reqwest::ClientBuilder,
+    variables: Pairs<'_>,
+    now_ms: impl Fn() -> u64 + Send + Sync + 'static,
+) -> StoreContext {
     let variables: BTreeMap<_, _> = variables.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
-    let context = StoreContext::new(node_adapters::http_client::builder().no_proxy(), Arc::new(now_ms));
+    let context = StoreContext::new(client, Arc::new(now_ms));
     context.with_variables(Arc::new(move |name| variables.get(name).cloned()))
 }
 
@@ -107,6 +115,76 @@ async fn a_refused_signature_is_repeated_with_the_time_of_aws() {
     let node = node(&[("AWS_ACCESS_KEY_ID", "AKIDTEST"), ("AWS_SECRET_ACCESS_KEY", "not-a-secret")], || 0);
     KmsClient::connect(Some("eu-west-1"), Some(&kms), node).await.unwrap().call("Decrypt", &json!({})).await.unwrap_err();
     assert!(requests.try_iter().nth(1).unwrap().contains("AKIDTEST/20260101/eu-west-1/kms/aws4_request"));
+}
+
+/// Calls a store with each source of credentials that makes a request. Every address is `server`. Returns the errors.
+async fn failed_logins(server: &str, proxy: Option<&str>) -> Vec<StoreError> {
+    let (_jwt, jwt) = file("private-token");
+    let external = json!({ "audience": "a", "token_url": format!("{server}/token"), "credential_source": { "file": jwt } });
+    let (_external, external) = file(&external.to_string());
+    let role = "arn:aws:iam::111122223333:role/a";
+    let keys = [("AWS_ACCESS_KEY_ID", "AKIDTEST"), ("AWS_SECRET_ACCESS_KEY", "a"), ("AWS_SESSION_TOKEN", "private-token")];
+    let sources: [(StoreKind, Pairs<'_>); 9] = [
+        (StoreKind::Aws, &[]),
+        (StoreKind::Aws, &[("AWS_CONTAINER_CREDENTIALS_FULL_URI", server), ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", &jwt)]),
+        (StoreKind::Azure, &[]),
+        (StoreKind::Azure, &[("IDENTITY_ENDPOINT", server), ("IDENTITY_HEADER", "private-token")]),
+        (StoreKind::Gcp, &[]),
+        (StoreKind::Aws, &keys),
+        (StoreKind::Aws, &[("AWS_WEB_IDENTITY_TOKEN_FILE", &jwt), ("AWS_ROLE_ARN", role)]),
+        (StoreKind::Azure, &[("AZURE_FEDERATED_TOKEN_FILE", &jwt), ("AZURE_TENANT_ID", "t"), ("AZURE_CLIENT_ID", "c")]),
+        (StoreKind::Gcp, &[("GOOGLE_APPLICATION_CREDENTIALS", &external)]),
+    ];
+    let metadata = [
+        ("AWS_EC2_METADATA_SERVICE_ENDPOINT", server),
+        ("AZURE_POD_IDENTITY_AUTHORITY_HOST", server),
+        ("GCE_METADATA_HOST", server.trim_start_matches("http://")),
+    ];
+    let mut errors = Vec::new();
+    for (kind, variables) in sources {
+        let options: Pairs<'_> = match kind {
+            StoreKind::Aws => &[("endpoint", server), ("region", "eu-west-1"), ("role", role)],
+            StoreKind::Gcp => &[("endpoint", server), ("project", "p")],
+            _ => &[("endpoint", server)],
+        };
+        let client = proxy.into_iter().fold(node_adapters::http_client::builder().no_proxy(), |client, proxy| {
+            client.proxy(reqwest::Proxy::all(proxy).unwrap())
+        });
+        let node = node_with(client, &[variables, &metadata].concat(), || 0);
+        let login = StoreLogin { credential: None, node_identity: true };
+        errors.push(stores::connect(&settings(kind, options).unwrap(), login, node).unwrap().describe("x").await.unwrap_err());
+    }
+    errors
+}
+
+#[tokio::test]
+async fn no_login_follows_a_redirect() {
+    let (target, followed) = recorder(200, "", "{}");
+    let (server, requests) = recorder(307, &format!("location: {target}\r\n"), "");
+    let errors = failed_logins(&server, None).await;
+    assert!(errors.iter().all(|error| error.message.contains("redirect")), "{errors:?}");
+    assert_eq!((requests.try_iter().count(), followed.try_iter().count()), (errors.len(), 0));
+}
+
+#[tokio::test]
+async fn logins_use_the_proxy_except_for_metadata_services() {
+    let (proxy, proxied) = recorder(403, "", "");
+    let (server, direct) = recorder(403, "", "");
+    failed_logins(&server, Some(&proxy)).await;
+    assert_eq!((direct.try_iter().count(), proxied.try_iter().count()), (5, 4));
+}
+
+#[tokio::test]
+async fn a_refused_login_shows_the_servers_explanation_without_the_token() {
+    let server = serve(|stream, request| {
+        let quoted = if request.contains("private-token") { "private-token" } else { "" };
+        let body = json!({ "message": format!("not allowed {quoted}") }).to_string();
+        write!(stream, "HTTP/1.1 400 Status\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+    });
+    for error in failed_logins(&server, None).await {
+        assert_eq!(error.kind, ErrorKind::Unauthenticated, "{error}");
+        assert!(error.message.contains("not allowed") && !error.message.contains("private"), "{error}");
+    }
 }
 
 #[tokio::test]
