@@ -19,7 +19,7 @@ const RETRY: Backoff = Backoff::from_millis(200, 1000);
 const DETAIL_CHARS_MAX: usize = 300;
 /// Replacements that adapt a store's error advice to a seal.
 const ADVICE: [(&str, &str); 3] =
-    [("--ca-cert", "SSL_CERT_FILE"), ("the store's credential or ", ""), (". Run `holdfast store check`", "")];
+    [("--remote-ca", "SSL_CERT_FILE"), ("the store's credential or ", ""), (". Run `holdfast store check`", "")];
 
 /// One key of AWS KMS.
 pub struct AwsKms {

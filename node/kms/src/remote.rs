@@ -12,7 +12,7 @@ pub(crate) type SettingNames = &'static [(&'static str, &'static str)];
 
 /// Replacements for all services, applied after the service-specific ones.
 const COMMON_NAMES: SettingNames =
-    &[("Use https, or add --allow-http", "Use https"), ("--ca-cert", "SSL_CERT_FILE"), (". Run `holdfast store check`", "")];
+    &[("Use https, or add --allow-http", "Use https"), ("--remote-ca", "SSL_CERT_FILE"), (". Run `holdfast store check`", "")];
 
 /// One key at one address.
 pub(crate) struct RemoteKey {

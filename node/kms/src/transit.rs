@@ -19,7 +19,7 @@ const SETTING_NAMES: SettingNames = &[
     ("Update the store's credential", "Update the file in seal.vault_credential_file"),
     ("--endpoint", "seal.vault_address"),
     ("--namespace", "seal.vault_namespace"),
-    ("--ca-cert", "seal.vault_ca"),
+    ("--remote-ca", "seal.vault_ca"),
     ("--role", "seal.vault_role"),
     ("--auth-mount", "seal.vault_auth_mount"),
     ("--mount", "the mount in vault:MOUNT/KEY"),

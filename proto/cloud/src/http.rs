@@ -77,7 +77,8 @@ pub fn send(request: RequestBuilder, effect: Effect) -> Reply<'static, Response>
         let failed = |error: reqwest::Error| {
             let kind = if error.is_connect() { ErrorKind::Unavailable } else { failure_kind };
             let cause = chain(&error.without_url());
-            let advice = if cause.contains("certificate") { "its certificate, or set --ca-cert" } else { "that it is reachable" };
+            let advice =
+                if cause.contains("certificate") { "its certificate, or set --remote-ca" } else { "that it is reachable" };
             StoreError::new(kind, format!("{server} did not answer. Check {advice} ({cause})"))
         };
         let mut incoming = client.execute(request).await.map_err(failed)?;

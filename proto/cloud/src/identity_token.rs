@@ -13,7 +13,7 @@ pub const AUDIENCE_DEFAULT: &str = "holdfast";
 
 /// Replacements for error messages that were written for store operators. A workload has no node and none of those flags.
 const REWORDED: [(&str, &str); 5] = [
-    ("--ca-cert", "SSL_CERT_FILE"),
+    ("--remote-ca", "SSL_CERT_FILE"),
     ("the login. Check the store's credential or the node's identity", "the request"),
     (" on the node, or --tenant and --client-id", ""),
     ("that the endpoint is the address of this kind of store", "the endpoint"),

@@ -143,8 +143,7 @@ impl KeyIssuer for Iam {
 }
 
 fn target_error(error: StoreError) -> TargetError {
-    // Stores and connections name this flag differently.
-    let why = error.message.replace("--ca-cert", "--ca");
+    let why = error.message;
     match error.kind {
         ErrorKind::Throttled | ErrorKind::Unavailable | ErrorKind::UnknownOutcome => TargetError::Unavailable(why),
         _ => TargetError::Refused(why),

@@ -37,7 +37,7 @@ async fn azure_conforms() {
 async fn a_private_ca_is_trusted_only_when_it_is_named() {
     let server = Server::start(StoreKind::Azure, &["--tls"]).unwrap();
     let error = server.client().describe("x").await.unwrap_err();
-    assert!(error.kind == ErrorKind::Unavailable && error.message.contains("--ca-cert"), "{error}");
+    assert!(error.kind == ErrorKind::Unavailable && error.message.contains("--remote-ca"), "{error}");
     let ca = std::fs::read_to_string(server.property("ca_file")).unwrap();
     round_trip(&server.client_with(&[("ca-cert", &ca)], server.credential()), "over-tls").await;
 }
