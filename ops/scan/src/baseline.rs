@@ -11,7 +11,7 @@ use crate::{
     project,
     report::{Finding, Report},
     scanner::Source,
-    utf16,
+    settings_file,
 };
 
 /// The name of the baseline at the top of a repository.
@@ -54,7 +54,7 @@ impl Baseline {
     /// # Errors
     /// If the file cannot be read, or a line is not an entry or a comment.
     pub fn open(file: &Path, root: &Path) -> Result<Baseline, Error> {
-        Baseline::parse(file, root, file.exists().then(|| utf16::read_settings(file)).transpose()?)
+        Baseline::parse(file, root, file.exists().then(|| settings_file::read(file)).transpose()?)
     }
 
     /// Reads [`BASELINE_FILE`] at the top of the source's project. In a bare repository it is read from the newest scanned commit

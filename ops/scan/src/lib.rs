@@ -39,6 +39,7 @@ mod report;
 mod rules;
 mod sarif;
 mod scanner;
+mod settings_file;
 mod stored;
 mod text;
 mod utf16;

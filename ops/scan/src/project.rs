@@ -7,7 +7,7 @@ use crate::{
     git::{self, ObjectReader},
     glob::Globs,
     report::Report,
-    utf16,
+    settings_file,
 };
 
 /// Patterns of paths that every scan of the project leaves out.
@@ -22,14 +22,14 @@ pub(crate) fn root(path: &Path) -> PathBuf {
 pub(crate) fn read(root: &Path, range: Option<&str>, name: &str) -> Result<Option<String>, Error> {
     let file = root.join(name);
     if file.exists() {
-        return utf16::read_settings(&file).map(Some);
+        return settings_file::read(&file).map(Some);
     }
     let Some(id) = git::is_git_directory(root).then(|| committed(root, range.unwrap_or("HEAD"), name)).flatten() else {
         return Ok(None);
     };
     let mut text = None;
     ObjectReader::start(root)
-        .and_then(|mut objects| objects.read(&id, [].into_iter(), |_, content| text = Some(utf16::decode_settings(content))))
+        .and_then(|mut objects| objects.read(&id, [].into_iter(), |_, content| text = Some(settings_file::read_from(content))))
         .map_err(|error| Error(error.to_string()))?;
     text.transpose()
 }

@@ -6,7 +6,7 @@ use regex_automata::{meta::Regex, util::syntax};
 use regex_syntax::hir::literal::Extractor;
 use serde::Deserialize;
 
-use crate::{error::Error, glob::Globs, limits::REGEX_BYTES, utf16, validation::Check};
+use crate::{error::Error, glob::Globs, limits::REGEX_BYTES, settings_file, validation::Check};
 
 const BUILTIN: [&str; 4] = [
     include_str!("../rules/prefixed.toml"),
@@ -124,7 +124,7 @@ impl RuleSet {
     /// # Errors
     /// If the file cannot be read, has no rule, or has one that is invalid or whose id is taken.
     pub fn add_file(&mut self, path: &Path) -> Result<(), Error> {
-        self.add(&utf16::read_settings(path)?, true)
+        self.add(&settings_file::read(path)?, true)
     }
 
     /// The id and description of every rule.

@@ -1,12 +1,8 @@
-//! Reads UTF-16 files as UTF-8.
+//! Searches UTF-16 files as UTF-8. A secret can be in any file, so here the encoding is detected even without a byte-order mark.
 
-use std::{
-    fs::File,
-    io::{self, Read},
-    path::Path,
-};
+use std::io::{self, Read};
 
-use crate::{decode::is_printable, error::Error, limits::SETTINGS_BYTES};
+use crate::decode::is_printable;
 
 /// Turns two bytes into a code unit.
 pub(crate) type ByteOrder = fn([u8; 2]) -> u16;
@@ -56,24 +52,4 @@ impl<R: Read> Read for Transcoder<R> {
         }
         self.output.read(buffer)
     }
-}
-
-/// Reads a rule file or a baseline, as any editor saves it.
-pub(crate) fn read_settings(path: &Path) -> Result<String, Error> {
-    decode_settings(&mut File::open(path).map_err(|error| Error(error.to_string()))?)
-}
-
-/// As `read_settings`, from a stream.
-pub(crate) fn decode_settings(source: &mut dyn Read) -> Result<String, Error> {
-    let mut bytes = Vec::new();
-    source.take(SETTINGS_BYTES + 1).read_to_end(&mut bytes).map_err(|error| Error(error.to_string()))?;
-    if bytes.len() as u64 > SETTINGS_BYTES {
-        return Err(Error(format!("the file is larger than {} MiB", SETTINGS_BYTES >> 20)));
-    }
-    let text = match detect(&bytes) {
-        Some(order) => io::read_to_string(Transcoder::new(bytes.as_slice(), order)).ok(),
-        None => String::from_utf8(bytes).ok(),
-    };
-    let text = text.ok_or_else(|| Error("the file is neither UTF-8 nor UTF-16; save it as UTF-8".to_owned()))?;
-    Ok(text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n"))
 }
