@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 pub(super) fn reviewer_jwt(call: &Call) -> Result<Zeroizing<String>, Refusal> {
     let text = Zeroizing::new(call.text("token_reviewer_jwt")?.unwrap_or_default());
     // It usually comes from a file, so strip a byte order mark and whitespace.
-    let token = text.trim_start_matches('\u{feff}').trim();
+    let token = proto_text::strip_bom(&text).trim();
     if !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(Refusal::invalid(
             "token_reviewer_jwt contains a space, a line break or a non-ASCII character; give the token alone",
