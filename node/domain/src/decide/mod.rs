@@ -4,6 +4,7 @@ pub mod after_restore;
 pub(crate) mod areas;
 mod auth_mounts;
 mod bootstrap;
+mod characters;
 mod comparisons;
 pub(crate) mod concurrent_edits;
 mod conditional;

@@ -3,6 +3,7 @@
 use super::isolation::is_stray_access;
 use crate::decide::Context;
 use crate::decide::areas::{credentials, people};
+use crate::decide::characters::is_hidden;
 use crate::event::Event;
 use crate::guard::{AlertFacts, AlertKind, AlertMessage, GuardEvent, Severity};
 use crate::identity::LoginSource;
@@ -76,12 +77,11 @@ pub(crate) fn approval_outcome(
     alert(state, AlertKind::ApprovalOutcome, Severity::Note, &format!("{noun} {id} {outcome}"), text)
 }
 
-/// Alerts quote what users typed, and are read in mail and terminals. Control characters and bidirectional overrides are escaped.
+/// Alerts quote what users typed, and are read in mail and terminals. Hidden characters are escaped.
 pub(crate) fn printable(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {
-        let is_unsafe = character.is_control() || matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        if is_unsafe { safe.extend(character.escape_default()) } else { safe.push(character) }
+        if is_hidden(character) { safe.extend(character.escape_default()) } else { safe.push(character) }
     }
     safe
 }

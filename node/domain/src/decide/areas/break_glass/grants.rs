@@ -2,8 +2,9 @@
 
 use proto_time::duration::single_unit;
 
-use super::{alerts, check_status, cleanup, groups, is_control, people, readiness, requests, step_event};
+use super::{alerts, check_status, cleanup, groups, people, readiness, requests, step_event};
 use crate::areas::break_glass::{Closure, ClosureKind, Effect, Grant, Incident, RequestKind, Review, Status, Step};
+use crate::decide::characters::is_hidden;
 use crate::decide::identity::admit;
 use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::guard::Severity;
@@ -112,9 +113,7 @@ pub(super) fn review(ctx: &RequestContext<'_>, incident: &Incident, notes: &str)
     check_review(ctx, incident)?;
     let notes = notes.trim().replace("\r\n", "\n");
     let max = limits::BREAK_GLASS_NOTES_BYTES_MAX;
-    if notes.is_empty()
-        || notes.len() > max
-        || notes.chars().any(|character| is_control(character) && !"\n\t".contains(character))
+    if notes.is_empty() || notes.len() > max || notes.chars().any(|character| is_hidden(character) && !"\n\t".contains(character))
     {
         return Err(Rejection::invalid(format!("a review needs notes of 1 to {max} bytes without control characters")));
     }

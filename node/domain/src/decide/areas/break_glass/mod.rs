@@ -30,6 +30,7 @@ pub(crate) use usage::{accompanying_records, tagged_source};
 
 use crate::areas::break_glass::{BreakGlassCommand, BreakGlassEvent, Incident, Status, Step, audit_tag};
 use crate::areas::{AreaEvent, Described};
+use crate::decide::characters::is_hidden;
 use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::limits;
@@ -102,13 +103,8 @@ pub(super) fn parse_line(what: &str, text: &str) -> Result<String, Rejection> {
     if text.len() > limits::TEXT_BYTES_MAX {
         return Err(Rejection::invalid(format!("the {what} is longer than {} bytes", limits::TEXT_BYTES_MAX)));
     }
-    if text.chars().any(is_control) {
+    if text.chars().any(is_hidden) {
         return Err(Rejection::invalid(format!("the {what} must be one line without control characters")));
     }
     Ok(text.to_owned())
-}
-
-/// Control characters, line separators, zero-width spaces and bidirectional overrides.
-fn is_control(character: char) -> bool {
-    character.is_control() || matches!(character, '\u{200b}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }

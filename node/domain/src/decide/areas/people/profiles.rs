@@ -2,6 +2,7 @@
 
 use super::to_event;
 use crate::areas::people::{LoginProfile, PeopleEvent};
+use crate::decide::characters::is_hidden;
 use crate::event::Event;
 use crate::identity::Attributes;
 use crate::ids::{PrincipalName, Stamp};
@@ -100,7 +101,7 @@ fn sanitize(stated: &Attributes) -> Attributes {
 /// Users choose these texts, and they are shown in terminals and alerts. So they have no control characters, and none that are invisible
 /// or change the direction of text.
 fn printable(text: &str, bytes_max: usize) -> String {
-    let is_hidden = |c: char| matches!(c, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
-    let shown: String = text.chars().filter(|c| !c.is_control() && !is_hidden(*c)).collect();
+    let is_shown = |character: &char| !is_hidden(*character) && !matches!(character, '\u{ad}' | '\u{200c}'..='\u{200f}');
+    let shown: String = text.chars().filter(is_shown).collect();
     limits::truncate(mask_tokens(shown.trim().to_owned()), bytes_max)
 }
