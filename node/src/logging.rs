@@ -167,11 +167,12 @@ fn has_colors() -> bool {
 /// goes down or recovers, and the node logs why it stops. So only openraft's other warnings are kept, unless `level` mentions it.
 ///
 /// The PostgreSQL driver logs each statement at `debug`, including password verifiers. The LDAP decoder logs up to 2 MB of an
-/// invalid response, which the node reports itself. These are suppressed at every level.
+/// invalid response, which the node reports itself. reqsign logs the hash of each signed request, against which a
+/// value could be guessed, and the secret path of a container's credentials. These are suppressed at every level.
 fn directives(level: &str) -> String {
     const QUIET: &str = "openraft=warn,openraft::replication=error,openraft::core::heartbeat=off,\
         openraft::core::raft_core=error,openraft::engine::handler::replication_handler=error,openraft::raft::raft_inner=off";
-    const SILENT: &str = "tokio_postgres=info,tokio_postgres::simple_query=info,ldap3_proto=off";
+    const SILENT: &str = "tokio_postgres=info,tokio_postgres::simple_query=info,ldap3_proto=off,reqsign=off";
     // `EnvFilter` would parse `info` with adjacent whitespace as a module name, and log only that.
     let level = expand_targets(&level.split_whitespace().collect::<String>());
     if level.contains("openraft") { format!("{level},{SILENT}") } else { format!("{level},{QUIET},{SILENT}") }
