@@ -51,7 +51,7 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &AuditStreamsCommand) ->
 }
 
 pub(super) fn system_command(state: &State, _context: &Context, system_command: &AuditStreamsSystemCommand) -> DecideResult {
-    let (operation, _, subject) = system_command.describe();
+    let (_, _, subject) = system_command.describe();
     let (AuditStreamsSystemCommand::Delivered { name, version, .. } | AuditStreamsSystemCommand::Failed { name, version, .. }) =
         system_command;
     let stream = find_stream(state, name)?;

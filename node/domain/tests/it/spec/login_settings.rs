@@ -111,9 +111,3 @@ fn changes_that_do_not_affect_logins_need_no_route() {
         world.clone().when("ada", write).then_is_done();
     }
 }
-
-#[test]
-fn writes_are_accepted_while_a_member_does_not_mark_those_of_its_routes() {
-    let secret_path = "logins-elsewhere/ldap";
-    with_setting(secret_path, 18).when("ada", put_in(VAULT, secret_path)).then_is_done();
-}

@@ -5,6 +5,7 @@ use super::rules::{self, checked, put_rule, regex_rule, rollback_checked};
 use super::*;
 use crate::spec::matrix::samples::Sample;
 use crate::spec::world::{Asked, HOME, STAGING};
+use node_domain::Event;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::changes::{Change, ChangeItem, ChangesCommand, PreparedItem, ReviewedState, Step};
 use node_domain::guard::{Difference, DifferenceKind, Reuse, ValueRule};

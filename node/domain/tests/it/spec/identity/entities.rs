@@ -59,7 +59,7 @@ pub(in crate::spec) fn meet(name: &'static str) -> Request {
 
 /// Reports that the principal `who` has logged in at a mount with the alias `name`.
 pub(super) fn report_alias_login(mount: &'static str, who: &'static str, name: &'static str) -> Request {
-    Box::new(move |world| {
+    Box::new(move |_| {
         let ids = [EntityId([8; 16]), EntityId([9; 16])];
         let alias_login = AliasLogin { principal: principal(who), mount: mount.into(), name: name.into(), ids };
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::Meet(alias_login)))))

@@ -1,7 +1,7 @@
 //! The native commands for entities and groups, and external groups, whose members an identity provider reports.
 
 use super::*;
-use crate::spec::matrix::Sample;
+use crate::spec::matrix::samples::Sample;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::entities::{
     Action, AliasRef, EntitiesCommand, EntityId, EntitySettings, GroupSettings, NamedCommand, Provider,
