@@ -105,12 +105,6 @@ impl Vault {
         env.secrets.get(&path).map_or_else(|| env.first_version(&path) - 1, |stored| stored.newest)
     }
 
-    /// Returns the newest version number of an entry's secret, or 0 if that does not exist.
-    pub(super) fn entry_version(&self, kind: &str, name: &str) -> u64 {
-        let env = self.environment(VAULT_ENV);
-        env.and_then(|env| Some(env.secrets.get(entry_path(kind, name).as_str())?.newest)).unwrap_or(0)
-    }
-
     /// Returns an entry's recorded authors and its last writer, except the caller.
     pub(super) fn other_authors(&self, call: &Call, kind: &str, name: &str) -> BTreeSet<String> {
         let view = self.services.view();

@@ -1,7 +1,7 @@
 //! `sys/mounts` and `sys/remount`: lists, enables, tunes, moves and disables secrets engines.
 
+use super::built_in_mounts;
 use super::tuning::{apply_tuning, no_mount};
-use super::{built_in_mounts, policies};
 use crate::vault::call::{Call, Verb};
 use crate::vault::mounts::{
     DATABASE, GENERIC, KV_ENDPOINTS, LEASE_SECONDS, MOUNT_KIND, Mount, PKI, SSH, add_echoed, describe_mount, engine,

@@ -63,6 +63,6 @@ fn parse_rule_change(services: &ServiceContext, environment: &str, proposed: &v1
         return Ok(Change::Rule { before: parsed, after: None });
     }
     let after = rules::resolve_logins(&services.view().state, parsed.clone());
-    let after = auto_apply::set_option(services, after, proposed.auto_apply)?;
+    let after = auto_apply::set_option(services, after, proposed.auto_apply);
     Ok(Change::Rule { before: parsed, after: Some(after) })
 }

@@ -35,7 +35,6 @@ pub(super) const EXEMPTIONS: &[Exemption] = &[
             ", with args beginning with",
         ],
     ),
-    allow("node/adapters/src/stores/aws/iam.rs", "a store's advice, to rename a flag,", &["--ca-cert"]),
     allow("node/adapters/src/stores/aws/session.rs", "AWS's errors", &["words"]),
     allow("node/adapters/src/stores/gcp/write.rs", "Google's errors", &["gcp.resourceLocations"]),
     allow("node/adapters/src/stores/vault/kv.rs", "Vault's errors", &["check-and-set"]),
