@@ -270,7 +270,7 @@ class Administration(Case):
         self.sh("holdfast policy put auditor --allow '*:mine:audit'")
         self.assertEqual(self.json("holdfast policy init")["kept"], ["auditor"])
         self.assertEqual(self.json("holdfast policy get auditor")["version"], 1)
-        self.fails(3, "agent", "holdfast policy get agent")  # Scripts of 0.5.0 create a policy of that name.
+        self.fails(3, "agent", "holdfast policy get agent")
         self.sh("""holdfast token create lead --policy administrator --out lead; holdfast role put all --policy root
             by lead machine create $APP --policy application; by lead policy put application --allow 'staging:app/*:read'
             holdfast policy put $APP-no --deny 'production:x:read'

@@ -322,7 +322,7 @@ pub(in crate::commands) fn to_json(record: &v1::AuditRecord, with_detail: bool) 
         "accessor": record.accessor,
         "policies": record.policies,
     });
-    // Only on request: auditors compare this output with what earlier releases printed for the same records.
+    // Only on request: auditors compare this output with their saved copies of the same records.
     if with_detail && let Ok(detail) = serde_json::from_str::<Value>(&record.detail) {
         document["detail"] = detail;
     }
