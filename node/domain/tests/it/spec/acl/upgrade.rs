@@ -4,7 +4,7 @@ use super::*;
 use node_domain::secret::MetadataPatch;
 
 /// A policy as an earlier release left it: its rules, and then its text.
-fn legacy_policy(name: &'static str, rules: &[(&str, &str)]) -> Fact {
+fn translated_policy(name: &'static str, rules: &[(&str, &str)]) -> Fact {
     let in_production = |(pattern, capability_names): &(&str, &str)| match *capability_names {
         "deny" => Rule { environment: Some(environment("production")), deny: true, ..rule("read create update delete", pattern) },
         capability_names => Rule { environment: Some(environment("production")), ..rule(capability_names, pattern) },
@@ -44,7 +44,7 @@ fn differences(world: &World, upgraded: &[AclPolicy]) -> Vec<String> {
 fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
     let text = || acl_policy("app", &[("secret/data/app/*", "read"), ("sys/policies/acl/*", "list")]);
     let world = before_upgrade([
-        legacy_policy("app", &[("app/*", "read")]),
+        translated_policy("app", &[("app/*", "read")]),
         holds_token("ana", &["app"], 0),
         acl_policy_written("other", &[]),
     ]);
@@ -62,7 +62,7 @@ fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
 
 #[test]
 fn a_policy_that_was_changed_natively_is_not_upgraded() {
-    let world = before_upgrade([legacy_policy("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
+    let world = before_upgrade([translated_policy("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
     assert_eq!(world.state.translated_policies().count(), 0);
     world.when("root", confirm(acl_policy("app", &[("*", "read")]), 1)).then_fails_with("v2");
 }
@@ -76,8 +76,8 @@ fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
         let native = format!("app/{pattern}");
         let full_pattern = format!("secret/data/app/{pattern}");
         let rules = [(native.as_str(), words)];
-        let narrow = legacy_policy("narrow", if words.is_empty() { &[] } else { &rules });
-        let world = before_upgrade([legacy_policy("wide", &[("app/*", "read update")]), narrow]);
+        let narrow = translated_policy("narrow", if words.is_empty() { &[] } else { &rules });
+        let world = before_upgrade([translated_policy("wide", &[("app/*", "read update")]), narrow]);
         let texts =
             [acl_policy("wide", &[("secret/data/app/*", "read update")]), acl_policy("narrow", &[(&full_pattern, words)])];
         assert!(differences(&world, &texts).is_empty(), "nobody holds both");
@@ -88,8 +88,8 @@ fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
 #[test]
 fn the_check_finds_a_gain_where_two_patterns_overlap() {
     let world = before_upgrade([
-        legacy_policy("app", &[("app/*", "read")]),
-        legacy_policy("guard", &[("+/db", "deny")]),
+        translated_policy("app", &[("app/*", "read")]),
+        translated_policy("guard", &[("+/db", "deny")]),
         holds_token("ana", &["app", "guard"], 0),
     ]);
     let texts = [acl_policy("app", &[("secret/data/app/*", "read")]), acl_policy("guard", &[("secret/data/+/db", "deny")])];
