@@ -74,7 +74,7 @@ done
 # One secret changes until two files of the journal are full: a follower drops its first file, which may end later than that of the leader,
 # only once all of its records are archived.
 # The retention of production would keep those files, so it is suspended meanwhile.
-holdfast audit retention unset -e production
+holdfast audit retention delete -e production
 printf x | holdfast secret put much/said - -e changing
 until [ -e kit/node1/data/journal/0000000100000004.seg ]; do
     mapfile -t said < <(python3 -c 'import secrets
@@ -83,7 +83,7 @@ for number in range(16): print(f"--custom=entry-{number}={secrets.token_hex(255)
 done
 holdfast secret metadata much/said -e changing --custom entry=short > log
 until_gone 'kit/node*/data/journal/0000000100000001.seg'
-holdfast audit retention set 400d -e production
+holdfast audit retention put 400d -e production
 
 # What is wrapped and opened again stands in the log alone. It fills the second file of that, too, and a snapshot lets go of both files.
 until [ "$(find kit -path '*/wal/0000000000000004.seg' | wc -l)" = 4 ]; do
@@ -97,7 +97,7 @@ holdfast snapshot save --incremental
 holdfast audit verify | grep -oE '[0-9]+:[0-9a-f]{64}' | tail -n 1 > expected/head
 # Each node hears within a second that set/ needs no more of its log.
 sleep 1
-for node in 1 2 3 4; do holdfast cluster snapshot --addr "https://127.0.0.1:$((port + node))"; done
+for node in 1 2 3 4; do holdfast cluster raft-snapshot --addr "https://127.0.0.1:$((port + node))"; done
 until_gone 'kit/node*/data/wal/000000000000000[12].seg'
 for node in "${nodes[@]}"; do
     kill "$node"

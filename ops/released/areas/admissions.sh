@@ -16,7 +16,7 @@ store_admissions() {
     # An unlink by the root token would confirm that they are two people.
     as nora entity unlink nora admins.nora
     holdfast machine create release-bot --policy release-team
-    holdfast machine secret-id release-bot --out kept/release-bot.secret-id
+    holdfast machine secret-id create release-bot --out kept/release-bot.secret-id
     holdfast user confirm machine/release-bot
     holdfast machine get release-bot -o json | field role_id > kept/release-bot.role-id
     printf before | holdfast secret put app/key - -e admitted

@@ -16,7 +16,7 @@ store_approvals() {
 
     holdfast rule put strong --type password --in qa --min-length 16 --classes lower,upper,digit
     holdfast rule put own-values --in qa --reuse alert
-    holdfast alert sink put log --log --least note
+    holdfast alert sink put log --log --min-severity note
     printf 'signs the calls' | holdfast alert sink put chat --webhook https://127.0.0.1:1/alerts --secret-stdin
     holdfast alert sink put mail --smtp 127.0.0.1:1 --from holdfast@example.org --to ops@example.org
     holdfast alert test --severity note --text 'nothing is wrong' -o json > kept/alert
@@ -27,7 +27,7 @@ ask_approvals() {
     passing=secrets same environments holdfast env list -o json
     same plan holdfast promote show "$(field id < kept/plan)" -o json
     same rules holdfast rule list -o json
-    passing='delivered failures last_error oldest resumes waiting' same sinks holdfast alert sinks -o json
+    passing='delivered failures last_error oldest resumes waiting' same sinks holdfast alert sink list -o json
     same alert holdfast alert show "$(field id < kept/alert)" -o json
     promise "an emergency waits for approval" waits_for_approval
 }

@@ -3,7 +3,7 @@
 
 store_audit_streams() {
     holdfast audit stream put released --file released.log --description 'a stream of then'
-    holdfast audit retention set 400d -e production
+    holdfast audit retention put 400d -e production
 }
 
 ask_audit_streams() {

@@ -6,14 +6,14 @@ store_credentials() {
     put_exposed_url stored
     holdfast secret put rotated --generate 32 -e embedded
     holdfast secret copy rotated copy -e embedded
-    holdfast rotate schedule rotated --every 3650d --generate password -e embedded
+    holdfast rotate schedule create rotated --every 3650d --generate password -e embedded
     holdfast rotate now rotated --emergency --reason 'it was in a log' -e embedded
     eventually is_exposed copy
 
     # Nothing listens at the connection's address.
-    holdfast connection put crm --kind webhook --address https://127.0.0.1:1/rotate --unchecked -e embedded
+    holdfast connection put crm --kind webhook --address https://127.0.0.1:1/rotate --force -e embedded
     holdfast secret copy copy connected -e embedded
-    holdfast rotate schedule connected --every 3650d --connection crm -e embedded
+    holdfast rotate schedule create connected --every 3650d --connection crm -e embedded
     holdfast secret put connected --generate 32 -e embedded
 }
 

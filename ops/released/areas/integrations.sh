@@ -4,7 +4,7 @@
 store_integrations() {
     holdfast env create vendors
     holdfast secret put hook --generate 32 -e vendors
-    holdfast connection put mail --kind key-webhook --address http://127.0.0.1:1 --no-tls --admin hook --unchecked -e vendors
+    holdfast connection put mail --kind key-webhook --address http://127.0.0.1:1 --no-tls --admin hook --force -e vendors
     printf https://127.0.0.1:1/workflow | holdfast alert sink put teams --teams --secret-stdin
 }
 

@@ -6,7 +6,7 @@ store_invitations() {
     # Releases without this option require no second factor.
     local options=()
     [[ $(holdfast user invite --help) != *--no-totp* ]] || options=(--no-totp)
-    holdfast user invite invited --policy invited "${options[@]}" --valid-for 7d -o json | field token > kept/invitation
+    holdfast user invite invited --policy invited "${options[@]}" --link-ttl 7d -o json | field token > kept/invitation
     holdfast user lockout --period 45m
 }
 

@@ -9,7 +9,7 @@ store_kept_forms() {
 }
 
 ask_kept_forms() {
-    same kept-form-schedules holdfast rotate schedules -e forms -o json
+    same kept-form-schedules holdfast rotate schedule list -e forms -o json
     once "a rotation keeps the form" rotates_to_hex
 }
 

@@ -5,14 +5,14 @@ store_logins() {
     holdfast user totp enrol bob -o json > kept/totp
     holdfast user totp confirm bob "$(code_of kept/totp)"
     holdfast machine create ci --role developers --ttl 20m --max-ttl 30d --secret-id-uses 1000
-    holdfast machine secret-id ci --out kept/ci.secret-id
-    holdfast cert-role put backup --cn backup --role developers --bind-cidr 127.0.0.0/8
+    holdfast machine secret-id create ci --out kept/ci.secret-id
+    holdfast cert-role put backup --common-name backup --role developers --bind-cidr 127.0.0.0/8
     openssl x509 -in kept/logins/issuer.pem -noout -modulus | python3 -c 'import base64, json, sys
 number = bytes.fromhex(sys.stdin.read().strip().split("=")[1])
 print(json.dumps({"keys": [{"kty": "RSA", "e": "AQAB", "n": base64.urlsafe_b64encode(number).decode().rstrip("=")}]}))' > kept/logins/jwks.json
     holdfast issuer put pipelines --url https://pipelines.example.org --audience holdfast --jwks-file kept/logins/jwks.json \
         --bound-claim /kubernetes.io/namespace=shop --role developers
-    printf 'handed over' | holdfast wrap - --ttl 7d --about 'a text' -o raw > kept/wrapped
+    printf 'handed over' | holdfast wrap - --ttl 7d --description 'a text' -o raw > kept/wrapped
     printf 'opened' | holdfast wrap - --ttl 7d -o raw > kept/opened
     holdfast unwrap @kept/opened
     holdfast token create ci/gone --role developers -o raw > kept/revoked
@@ -22,7 +22,7 @@ print(json.dumps({"keys": [{"kty": "RSA", "e": "AQAB", "n": base64.urlsafe_b64en
 ask_logins() {
     passing='failures last_used recovery_codes_left' same users holdfast user list -o json
     passing=last_used same machines holdfast machine list -o json
-    passing=uses_left same secret-ids holdfast machine secret-ids ci -o json
+    passing=uses_left same secret-ids holdfast machine secret-id list ci -o json
     same cert-roles holdfast cert-role list -o json
     same issuers holdfast issuer list -o json
     promise "a machine" lets_in --machine "$(holdfast machine list -o json | field machines/0/role_id)" --secret-id-file kept/ci.secret-id

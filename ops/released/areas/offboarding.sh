@@ -11,7 +11,7 @@ store_offboarding() {
     holdfast entity put leaver
     holdfast entity link leaver leaver
     holdfast login leaver --password-file kept/leaver.password --out kept/leaver.token
-    holdfast --token-file kept/leaver.token rotate schedule app/key --every 3650d -e owned
+    holdfast --token-file kept/leaver.token rotate schedule create app/key --every 3650d -e owned
     holdfast --token-file kept/leaver.token pipeline put left -e owned --issuer other --url https://ci.example.org \
         --jwks-file kept/logins/jwks.json --bound-claim sub=left --prefix app/
     holdfast offboard leaver --transfer-to successor --only schedule
@@ -21,5 +21,5 @@ store_offboarding() {
 
 ask_offboarding() {
     passing='detail reads_counted_from reads_coverage' same leaver holdfast offboard leaver -o json
-    same transferred-schedules holdfast rotate schedules -e owned -o json
+    same transferred-schedules holdfast rotate schedule list -e owned -o json
 }

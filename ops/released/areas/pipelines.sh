@@ -11,7 +11,7 @@ store_pipelines() {
 
 ask_pipelines() {
     same pipelines holdfast pipeline list -o json
-    same pipeline-runs holdfast pipeline runs shop -o json
+    same pipeline-runs holdfast pipeline history list shop -o json
     promise "an identity token opens only one run" refused run_job
 }
 
