@@ -4,7 +4,7 @@ use super::clients::{ATTEMPTS_PER_REQUEST, Clients};
 use super::cluster::{Cluster, NodeExit};
 use super::operators::OperatorAction;
 use super::replacement::Replacement;
-use super::rotation_workload::{self, RotationWorkload};
+use super::rotation_workload::RotationWorkload;
 use super::steps::Step;
 use super::{ExcludedSteps, RunOptions, RunResult, Trace, final_checks, rng};
 use chaos_history::{Call, Expect};
