@@ -1,8 +1,7 @@
 //! The table of reasons.
 //!
 //! Codes and field names are released API. Audit records store an entry by its position and the order of its fields, so add
-//! entries only at the end, and never change the fields of a released one. Messages may change, but clients up to 0.5.0 look for
-//! some of their words: `proto/client/src/legacy_text.rs` shows which.
+//! entries only at the end, and never change the fields of a released one. Messages may change.
 
 use crate::declare::reasons;
 use crate::fields::{Field, Fields};
