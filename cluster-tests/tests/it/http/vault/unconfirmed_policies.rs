@@ -57,7 +57,10 @@ async fn a_stored_policy_keeps_its_meaning_and_blocks_changes_of_mounts_until_it
     }
     // These do not change what a policy's paths refer to.
     root.expect_ok("POST", "sys/mounts/notes/tune", json!({ "description": "notes" }), &[]).await;
-    root.expect_ok("POST", "sys/namespaces/team", json!({}), &[]).await;
+    for (path, body) in [("sys/namespaces/team", json!({})), ("team/sys/mounts/transit", json!({ "type": "transit" }))] {
+        let warned = root.send("POST", path, body, &[]).await;
+        assert!(warned.code == 200 && warned.body.contains(ADVICE), "{path}: {warned:?}");
+    }
     let other = json!({ "policy": r#"path "secret/data/other/*" { capabilities = ["read"] }"# });
     let warned = root.send("POST", "sys/policies/acl/other", other.clone(), &[]).await;
     assert!(warned.code == 200 && warned.body.contains(ADVICE), "{warned:?}");

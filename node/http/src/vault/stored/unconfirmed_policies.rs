@@ -33,6 +33,13 @@ pub(in crate::vault) fn warning(vault: &Vault) -> Option<String> {
     })
 }
 
+/// Adds the [`warning`] to a request that sets up an environment which another API may have created since they were stored.
+pub(in crate::vault) fn warn(vault: &Vault, call: &Call) {
+    if let Some(text) = warning(vault) {
+        call.warn(text);
+    }
+}
+
 fn exist(vault: &Vault) -> bool {
     vault.services.view().state.translated_policies().next().is_some()
 }

@@ -8,6 +8,7 @@ use crate::vault::call::Call;
 use crate::vault::mounts::{BUILT_IN_KIND, DATABASE, LEASE_SECONDS, Mount, TRANSIT};
 use crate::vault::reply::{Refusal, Reply};
 use crate::vault::settings_store::{VAULT_ENV, number};
+use crate::vault::stored::unconfirmed_policies;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
 
@@ -23,6 +24,7 @@ pub(super) fn listed_databases(vault: &Vault, call: &Call) -> Option<Mount> {
 /// and changes nothing.
 pub(super) async fn enable(vault: &Vault, call: &Call, mount: &Mount) -> Result<Reply, Refusal> {
     vault.authenticate(call).await?;
+    unconfirmed_policies::warn(vault, call);
     let path = &mount.path;
     let reason = if has_settings(vault, mount) {
         format!("{path} is already enabled. Change them with `vault secrets tune`")

@@ -139,6 +139,7 @@ impl Namespace<'_> {
         if self.is_default() {
             call.warn(format!("secret/ in the namespace {name} is the same store as secret/ without a namespace"));
         }
+        unconfirmed_policies::warn(vault, call);
         Ok(Reply::data(self.to_json()))
     }
 
