@@ -55,6 +55,8 @@ async fn a_stored_policy_keeps_its_meaning_and_blocks_changes_of_mounts_until_it
         let refused = root.send(method, path, body, &[]).await;
         assert!(refused.code == 400 && refused.body.contains(ADVICE), "{method} {path}: {refused:?}");
     }
+    let refused = cli.command(&["env", "create", "native"]).output().unwrap();
+    assert!(!refused.status.success() && String::from_utf8_lossy(&refused.stderr).contains(ADVICE), "{refused:?}");
     // These do not change what a policy's paths refer to.
     root.expect_ok("POST", "sys/mounts/notes/tune", json!({ "description": "notes" }), &[]).await;
     for (path, body) in [("sys/namespaces/team", json!({})), ("team/sys/mounts/transit", json!({ "type": "transit" }))] {
@@ -67,6 +69,7 @@ async fn a_stored_policy_keeps_its_meaning_and_blocks_changes_of_mounts_until_it
 
     cli.stdout_of(&["policy", "confirm-upgrade", "--all"]);
     assert_eq!(write().await, 403);
+    cli.stdout_of(&["env", "create", "native"]);
     holder.expect_ok("POST", "sys/mounts/own", json!({ "type": "kv" }), &[]).await;
     for (method, path, body) in changes {
         root.expect_ok(method, path, body, &[]).await;
