@@ -89,6 +89,14 @@ struct Receipt {
     reply: Reply,
 }
 
+/// The outcome of a change that was refused or had nothing to do.
+struct FinalAnswer {
+    /// The request id, the content hash and the token.
+    key: (u64, u64, Option<u8>),
+    stamp: u64,
+    refusal: Option<ModelError>,
+}
+
 /// The time, token, request id and content hash of a request.
 pub(super) struct RequestContext {
     pub(super) now: u64,
@@ -110,6 +118,9 @@ pub(super) struct Model {
     /// The old locations of moved secrets: environment, path, secret id, and the newest version at the time of the move.
     tombstones: Vec<(String, String, u64, u64)>,
     receipts: Vec<Receipt>,
+    final_answers: Vec<FinalAnswer>,
+    /// The final answer of the current request, until its last record is known.
+    new_answer: Option<FinalAnswer>,
     /// The first record number, timestamp and principal of the current request.
     first: u64,
     at: u64,
@@ -174,6 +185,8 @@ impl Model {
             parents: Vec::new(),
             tombstones: Vec::new(),
             receipts: Vec::new(),
+            final_answers: Vec::new(),
+            new_answer: None,
             first: 0,
             at: 0,
             principal_name: String::new(),
@@ -201,9 +214,27 @@ impl Model {
                 stamp,
                 reply: reply.clone(),
             });
-            self.receipts.retain(|receipt| stamp - receipt.stamp <= HOUR_US);
         }
         Ok(reply)
+    }
+
+    /// Ends the current request after the records of its side effects, such as alerts. The model only counts those.
+    pub(super) fn finish(&mut self, side_effects: u64) {
+        self.records += side_effects;
+        self.stamp += side_effects;
+        let stamp = self.stamp;
+        if let Some(receipt) = self.receipts.last_mut().filter(|receipt| receipt.record >= self.first) {
+            receipt.record = self.records;
+            receipt.stamp = stamp;
+            self.receipts.retain(|receipt| stamp - receipt.stamp <= HOUR_US);
+        }
+        if let Some(answer) = self.new_answer.take() {
+            self.final_answers.retain(|known| stamp - known.stamp <= HOUR_US);
+            // A retry does not replace the first answer.
+            if self.final_answers.iter().all(|known| known.key != answer.key) {
+                self.final_answers.push(FinalAnswer { stamp, ..answer });
+            }
+        }
     }
 
     fn outcome(&mut self, context: &RequestContext, request: &Request) -> Outcome {
@@ -223,7 +254,16 @@ impl Model {
             }
             return Ok((receipt.reply.clone(), 1, false));
         }
-        self.execute(&token, request)
+        let key = (context.request, context.content, context.token);
+        let first = self.final_answers.iter().find(|known| known.key == key && self.at - known.stamp <= HOUR_US);
+        let outcome = match first.and_then(|known| known.refusal.clone()) {
+            Some(refusal) => Err(refusal),
+            None => self.execute(&token, request),
+        };
+        if !is_query(request) && !matches!(outcome, Ok((_, _, true))) {
+            self.new_answer = Some(FinalAnswer { key, stamp: self.at, refusal: outcome.as_ref().err().cloned() });
+        }
+        outcome
     }
 
     fn execute(&mut self, caller: &Token, request: &Request) -> Outcome {
@@ -816,6 +856,24 @@ impl Model {
             Change::Check => Ok(()),
         }
     }
+}
+
+/// Whether the request only reads, so that a retry is executed again.
+fn is_query(request: &Request) -> bool {
+    matches!(
+        request,
+        Request::Read { .. }
+            | Request::ReadMany { .. }
+            | Request::Browse { .. }
+            | Request::History { .. }
+            | Request::ReadPolicy { .. }
+            | Request::ListEnvironments
+            | Request::LookupSelf
+            | Request::ListTokens
+            | Request::ListPolicies
+            | Request::Audit
+            | Request::MislabeledAudit
+    )
 }
 
 fn validate_metadata(metadata: &MetadataChange) -> Result<(), ModelError> {

@@ -10,7 +10,7 @@ use node_domain::operation::NEWEST_LEVEL;
 use node_domain::policy::Rule;
 use node_domain::sealed::{Payload, Sealed};
 use node_domain::secret::VersionState;
-use node_domain::{Batch, Command, CommandReply, Decision, Event, Head, Rejection, RequestMeta, State};
+use node_domain::{Batch, Command, CommandReply, Decision, Event, Head, Rejection, RejectionKind, RequestMeta, State};
 use proto_record::codec::{self, Kind};
 use std::collections::{BTreeMap, HashMap};
 
@@ -199,10 +199,8 @@ impl Walk {
             assert!(matches!(&decision.events[..], [Event::Refused { rejection: recorded, .. }, side_effects @ ..]
                 if recorded.unrecorded() == rejection && side_effects.iter().all(Event::is_side_effect)));
         }
-        // Alerts are side effects of the request. The model only counts their records.
         let side_effects = decision.events.iter().filter(|event| event.is_side_effect()).count() as u64;
-        self.model.records += side_effects;
-        self.model.stamp += side_effects;
+        self.model.finish(side_effects);
         for event in &decision.events {
             *self.seen.entry(outcome_label(event)).or_default() += 1;
         }
@@ -360,7 +358,7 @@ impl Walk {
 /// Labels a record for coverage: `secret.put done`, `secret.put again` or `secret.put Conflict`.
 fn outcome_label(event: &Event) -> String {
     let how = match event {
-        Event::Refused { rejection: Rejection::RequestReused(_), .. } => "Reused".to_owned(),
+        Event::Refused { rejection, .. } if rejection.kind() == RejectionKind::RequestReused => "Reused".to_owned(),
         Event::Refused { rejection, .. } => format!("{:?}", to_model_error(rejection)),
         Event::AnsweredAgain { .. } => "again".to_owned(),
         _ => "done".to_owned(),
@@ -405,17 +403,19 @@ fn to_model_reply(answer: &Result<CommandReply, Rejection>) -> Result<Reply, Mod
 }
 
 fn to_model_error(rejection: &Rejection) -> ModelError {
-    match rejection {
-        Rejection::NotAuthenticated => ModelError::Unauthenticated,
+    if let Rejection::RequestReused(at) = rejection {
+        return ModelError::Reused(at.0);
+    }
+    match rejection.kind() {
+        RejectionKind::Unauthenticated => ModelError::Unauthenticated,
         // Separate specifications cover which denials are violations.
-        Rejection::Denied { .. } | Rejection::Violation { .. } => ModelError::Denied,
-        Rejection::Invalid(_) => ModelError::Invalid,
-        Rejection::NotFound { .. } => ModelError::NotFound,
-        Rejection::NotReadable { .. } => ModelError::NotReadable,
-        Rejection::Conflict { .. } => ModelError::Conflict,
-        Rejection::Exists { .. } => ModelError::Exists,
-        Rejection::RequestReused(at) => ModelError::Reused(at.0),
-        other => panic!("unexpected rejection: {other}"),
+        RejectionKind::Denied | RejectionKind::Violation => ModelError::Denied,
+        RejectionKind::Invalid => ModelError::Invalid,
+        RejectionKind::NotFound => ModelError::NotFound,
+        RejectionKind::NotReadable => ModelError::NotReadable,
+        RejectionKind::Conflict => ModelError::Conflict,
+        RejectionKind::Exists => ModelError::Exists,
+        _ => panic!("unexpected rejection: {rejection}"),
     }
 }
 
