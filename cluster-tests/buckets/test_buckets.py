@@ -13,7 +13,7 @@ from unittest import mock, skipUnless
 from support import Case, testkit, until
 from testkit import buckets
 
-RELEASE = "e90013cc"
+RELEASE = "34294ccd"
 
 
 class Bucket(Case):

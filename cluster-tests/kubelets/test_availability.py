@@ -11,8 +11,8 @@ from release import CHART, NODES, Release
 from testkit import REPOSITORY, until
 from testkit.kubernetes import REPOSITORY_NAME, build_image
 
-# Release 0.5.0.
-RELEASED = "fa04b90a"
+# The previous release.
+RELEASED = "34294ccd"
 WAIT_MAX_MS = 2000
 FIRST_WRITE_MAX_MS = 1000
 # Prints the exit code, the milliseconds and any error of each request.
@@ -76,7 +76,7 @@ def test_ten_drains_in_quick_succession_fail_and_delay_no_request(release: Relea
         release.await_ready(3)
 
 
-def test_a_rolling_upgrade_from_0_5_0_fails_and_delays_no_request(release: Release) -> None:
+def test_a_rolling_upgrade_from_the_previous_release_fails_and_delays_no_request(release: Release) -> None:
     build = [REPOSITORY / "ops/released/build.sh", RELEASED]
     programs = Path(os.environ.get("HOLDFAST_OLD_BIN") or subprocess.check_output(build, text=True).strip())
     archive = build_image(programs, "released")
