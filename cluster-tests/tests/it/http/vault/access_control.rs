@@ -250,6 +250,29 @@ async fn replacing_the_keys_of_a_role_cannot_hijack_an_entity_before_its_first_l
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn deferred_changes_are_applied_with_the_permissions_of_their_author_not_of_root() {
+    let directory = tempfile::tempdir().unwrap();
+    let (cluster, header) = start_node(directory.path()).await;
+    let root = Client::new(&cluster, &header);
+    root.put_native_policy("payments").await;
+    let text = r#"path "auth/*" { capabilities = ["create", "read", "update", "delete", "list", "sudo"] }"#;
+    root.expect_ok("PUT", "sys/policies/acl/admin", json!({ "policy": text }), &[]).await;
+    let created = root.expect_ok("POST", "auth/token/create", json!({ "policies": ["admin"], "ttl": "1h" }), &[]).await;
+    let ana = Client::new(&cluster, created["auth"]["client_token"].as_str().unwrap());
+
+    // Both write a role before root configures its mount. Ana's allows no logins, because she may not grant its policy.
+    let role = json!({ "role_type": "jwt", "bound_audiences": "holdfast", "bound_subject": "ana", "token_policies": "payments" });
+    ana.expect_ok("POST", "auth/jwt/role/of-ana", role.clone(), &[]).await;
+    root.expect_ok("POST", "auth/jwt/role/of-root", role, &[]).await;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let config = json!({ "bound_issuer": ISSUER, "jwt_validation_pubkeys": [key.public_key_pem()] });
+    root.expect_ok("POST", "auth/jwt/config", config, &[]).await;
+    let issuers = cluster.client(None).await.issuers().list(v1::ListIssuersRequest {}).await.unwrap().issuers;
+    let names: Vec<&str> = issuers.iter().map(|issuer| issuer.name.as_str()).collect();
+    assert_eq!(names, ["of-root"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_entry_planted_under_a_name_gives_no_access_to_later_objects_with_that_name() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = start_node(directory.path()).await;
