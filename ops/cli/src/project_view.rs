@@ -22,6 +22,7 @@ mod tests;
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
+    sync::{Arc, PoisonError},
 };
 
 pub(crate) use self::{
@@ -43,7 +44,7 @@ pub(crate) struct ProjectView {
     root: PathBuf,
     selection: Selection,
     /// Why [`LocalFiles::Usable`] left out a file, for each such file.
-    pub(crate) ignored: Vec<String>,
+    ignored: Vec<String>,
 }
 
 /// Which of a project's local files a view includes.
@@ -54,6 +55,28 @@ pub(crate) enum LocalFiles {
     Team,
     /// All but those that are missing or invalid. [`Session::project_view`] opens this view.
     Usable,
+}
+
+impl Session {
+    /// The project's view for commands on stored secrets, opened once for each environment. `None` outside a project.
+    ///
+    /// It leaves out a local file that is missing or invalid, and warns about that once.
+    pub(crate) fn project_view(&self) -> Result<Option<Arc<ProjectView>>, Failure> {
+        if self.project_root().is_none() {
+            return Ok(None);
+        }
+        let mut opened = self.project_views.lock().unwrap_or_else(PoisonError::into_inner);
+        let views: Vec<_> = opened.iter().filter_map(|view| Arc::clone(view).downcast::<ProjectView>().ok()).collect();
+        if let Some(view) = views.iter().find(|view| self.environment().is_ok_and(|name| name == view.environment)) {
+            return Ok(Some(view.clone()));
+        }
+        let Some(view) = ProjectView::open(self, LocalFiles::Usable)?.map(Arc::new) else { return Ok(None) };
+        if views.iter().all(|other| other.ignored.is_empty()) {
+            view.ignored.iter().for_each(|warning| self.out.warn(warning));
+        }
+        opened.push(view.clone());
+        Ok(Some(view))
+    }
 }
 
 impl ProjectView {

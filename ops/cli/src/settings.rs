@@ -20,6 +20,7 @@ mod timelines;
 mod unquoted;
 
 use std::{
+    any::Any,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, OnceLock},
     time::Duration,
@@ -41,9 +42,12 @@ pub(crate) use self::{
     unquoted::Unquoted,
 };
 pub(crate) use crate::xdg::{EnvLookup, cache_home, state_home};
-use crate::{exit::Failure, output::Output, project_view::ProjectView, secret_file, xdg::xdg_dir};
+use crate::{exit::Failure, output::Output, secret_file, xdg::xdg_dir};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:7100";
+
+/// A project view. Views are built on the settings, so this module cannot name their type.
+pub(crate) type ErasedView = Arc<dyn Any + Send + Sync>;
 
 /// The resolved settings and the output of one CLI invocation. Not to be confused with a development session.
 #[derive(Clone)]
@@ -61,7 +65,7 @@ pub(crate) struct Session {
     project_environment: Arc<OnceLock<String>>,
     project_folder: Arc<OnceLock<Option<String>>>,
     /// What [`Session::project_view`] has opened, one for each environment.
-    project_views: Arc<Mutex<Vec<Arc<ProjectView>>>>,
+    pub(crate) project_views: Arc<Mutex<Vec<ErasedView>>>,
     profile_environment: Option<String>,
     ca_file: Option<PathBuf>,
     certificate: Option<(PathBuf, PathBuf)>,

@@ -1,33 +1,9 @@
-//! The folders of secrets that the project file names, and the view of their variables.
-
-use std::sync::{Arc, PoisonError};
+//! The folders of secrets that the project file names.
 
 use super::{ProjectFile, Session};
-use crate::{
-    exit::Failure,
-    project_view::{LocalFiles, ProjectView},
-};
+use crate::exit::Failure;
 
 impl Session {
-    /// The project's view for commands on stored secrets, opened once for each environment. `None` outside a project.
-    ///
-    /// It leaves out a local file that is missing or invalid, and warns about that once.
-    pub(crate) fn project_view(&self) -> Result<Option<Arc<ProjectView>>, Failure> {
-        if self.project_root().is_none() {
-            return Ok(None);
-        }
-        let mut views = self.project_views.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(view) = views.iter().find(|view| self.environment().is_ok_and(|name| name == view.environment)) {
-            return Ok(Some(view.clone()));
-        }
-        let Some(view) = ProjectView::open(self, LocalFiles::Usable)?.map(Arc::new) else { return Ok(None) };
-        if views.iter().all(|other| other.ignored.is_empty()) {
-            view.ignored.iter().for_each(|warning| self.out.warn(warning));
-        }
-        views.push(view.clone());
-        Ok(Some(view))
-    }
-
     /// The folder of `holdfast init FOLDER`, with its trailing slash. It applies in every environment.
     pub(crate) fn project_folder(&self) -> Result<Option<String>, Failure> {
         let Some(root) = self.project_root() else { return Ok(None) };
