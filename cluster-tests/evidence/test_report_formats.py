@@ -45,7 +45,7 @@ class ReportFormats(Case):
 
     def test_stored_reports_verify_with_their_verdicts(self) -> None:
         """Release 0.6.0 wrote them: with its default controls before and after an access review, and with `--controls-of`."""
-        self.sh(f"tar xf {REPOSITORY}/cluster-tests/evidence/reports-0.6.0.tar.xz")
+        self.sh(f"tar xf {REPOSITORY}/cluster-tests/evidence/reports-0.6.0.tar.gz")
         for name, expected in STORED.items():
             report = json.loads(self.read(f"stored/{name}/report.json"))
             numbered = [row["operation"] for row in report["operations"] if row["operation"].startswith("operation ")]
