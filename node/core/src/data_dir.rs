@@ -46,8 +46,8 @@ use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::Repairs;
 use crate::seal::manager::FIRST_START;
 use crate::seal::{SealStore, Unsealed};
+use crate::stored::checkpoints::has_synced_checkpoint;
 use node_domain::State;
-use node_domain::migration::LEVEL_MIN;
 use node_domain::repair::RepairPart;
 use raft::Epoch;
 use startup_repair::StartupRepair;
@@ -249,9 +249,8 @@ pub fn open_stores(
     let purged = recovered.purged.as_ref().map(|(index, _)| *index);
     let applied = load_state(startup, &snapshots, &wal, purged, &materializer, &values)?;
     let AppliedState { state, chain } = applied.unwrap_or_else(|| AppliedState::genesis(State::empty(local.owner.cluster)));
-    // A corrupt state may have removed values, which the replay then has to write again. An older snapshot may have been followed
-    // by a run of a release that moved the checkpoint's marker before it synced.
-    if state.members().level() >= LEVEL_MIN && !crate::repair::state::is_rebuilding(&*platform.disk, data) {
+    // A corrupt state may have removed values, which the replay then has to write again.
+    if has_synced_checkpoint(&state) && !crate::repair::state::is_rebuilding(&*platform.disk, data) {
         stores.load_checkpoint();
     }
     let head = journal.head();

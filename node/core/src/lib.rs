@@ -28,6 +28,7 @@ pub mod gate;
 pub mod journal_index;
 pub mod kit;
 pub mod members;
+mod migration;
 pub mod network;
 pub mod opaque;
 pub mod ownership;

@@ -1,15 +1,15 @@
 //! Treats a member of a release before the previous one as if the network to it were down.
 //!
 //! Those releases and the previous one look alike in the handshake, because none sends its level. The state tells them apart: its
-//! level rose to [`LEVEL_MIN`] only when all members ran the previous release. So while the state is below that level, this node
+//! level rose to `LEVEL_MIN` only when all members ran the previous release. So while the state is below that level, this node
 //! calls no such peer, and can win an election and migrate only with a majority of this release.
 //!
 //! The applied state of a node that has just started can be older than the cluster's. It may have an old snapshot, or lack the
 //! entry that raised the level. Such a node lets the leader call it until it has caught up once, and judges only then.
 
 use crate::engine::PublishedView;
-use node_domain::State;
-use node_domain::migration::{self, LEVEL_MIN};
+use crate::migration::supports_peer;
+use node_domain::{State, migration};
 use raft::Replica;
 use raft::transport::grpc::{LevelPolicy, PeerBuild};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -78,8 +78,7 @@ fn check_earlier(state: &State, peer: PeerBuild, has_caught_up: bool) -> Result<
         return may_catch_up.ok_or_else(|| "it runs an earlier release, and this node's data is not migrated yet".to_owned());
     }
     let level = state.members().level();
-    // A build that sends a level from `LEVEL_MIN` on can follow the log until it reads that it is too old, and then says so.
-    let is_supported = peer.level.map_or(level <= LEVEL_MIN, |sent| sent >= LEVEL_MIN);
+    let is_supported = supports_peer(state, peer.level);
     // A member of a replaced cluster must learn that it is superseded, whatever it runs. It cannot submit commands.
     let is_former = || state.members().members().all(|(node, _)| node != peer.node);
     (is_supported || is_former()).ok_or_else(|| {
@@ -94,6 +93,7 @@ mod tests {
     use node_domain::Command;
     use node_domain::command::SystemCommand;
     use node_domain::members::{MembersSystemCommand, Placement};
+    use node_domain::migration::LEVEL_MIN;
 
     const CALLER: PeerBuild = PeerBuild { node: 2, level: None, is_caller: true };
     const CALLED: PeerBuild = PeerBuild { is_caller: false, ..CALLER };

@@ -24,7 +24,7 @@ use node_domain::areas::AreaEvent;
 use node_domain::areas::audit_streams::AuditStreamsEvent;
 use node_domain::guard::{AlertKind, GuardEvent, Severity};
 use node_domain::ids::{Accessor, PolicyName, PrincipalName, TokenHash};
-use node_domain::migration::{LEVEL_MIN, start_at_level};
+use node_domain::migration::start_at_level;
 use node_domain::policy::ROOT;
 use node_domain::recovery::{BOOTSTRAP_EPOCH, Fork, RecoveryEvent};
 use node_domain::token::{Login, Token, TokenLimits};
@@ -347,8 +347,7 @@ fn first_batch(
         events.push(Event::TokenCreated { token: Box::new(root_token(hash, stamp, system_actor()?)?) });
     }
     let is_promotion = matches!(start.carried_over.first(), Some(Event::Recovery(RecoveryEvent::StandbyPromoted(_))));
-    // The other standbys may run the previous release.
-    let level = if is_promotion { LEVEL_MIN } else { start.platform.build.level };
+    let level = crate::migration::first_level(start.platform.build.level, is_promotion);
     events.extend(start_at_level(state, level));
     events.push(Event::Recovery(RecoveryEvent::Forked(Box::new(start.fork.clone()))));
     events.extend(start.carried_over.iter().cloned());

@@ -16,7 +16,7 @@ pub use report::{ChangeList, Loss, LostChange};
 use node_domain::decide::after_restore::{AfterRestore, Restore};
 use node_domain::identity::IdentityEvent;
 use node_domain::ids::{ClockTime, PrincipalName, Stamp};
-use node_domain::migration::{self, LEVEL_MIN};
+use node_domain::migration;
 use node_domain::operation::NEWEST_LEVEL;
 use node_domain::{Decision, Event, State};
 use proto_record::codec::{self, Kind};
@@ -64,7 +64,7 @@ pub(super) async fn assess(
 
 /// The restored state at the level that the first log entry gives it before the reapplied events.
 fn migrated(restored: &State, reapply: Reapply) -> State {
-    let level = if reapply == Reapply::WithTokens { LEVEL_MIN } else { NEWEST_LEVEL };
+    let level = crate::migration::first_level(NEWEST_LEVEL, reapply == Reapply::WithTokens);
     let decision = migration::decision(restored, level, restored.stamp(), [0; 16], String::new());
     let mut state = restored.clone();
     // If the migration does not apply, the restore fails when it builds that entry.
