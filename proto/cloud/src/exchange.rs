@@ -21,8 +21,8 @@ use percent_encoding::percent_decode_str;
 use reqsign_core::time::Timestamp;
 use reqsign_core::{Context, HttpSend, ProvideCredential, Sleep, StaticEnv};
 
-use crate::aws::error_code::throttled;
 use crate::crypto::AwsLc;
+use crate::http::aws_error::throttled;
 use crate::http::{self, Effect, Http, Response};
 use crate::{ErrorKind, StoreError};
 

@@ -1,5 +1,6 @@
 //! HTTP for all stores: timeouts, bounded responses, no redirects, and the failures that mean the same everywhere.
 
+pub mod aws_error;
 pub mod denial;
 
 use std::time::Duration;

@@ -30,7 +30,6 @@ mod set;
 mod settings_record;
 mod signed;
 mod store;
-mod stored;
 mod succession;
 mod timelines;
 

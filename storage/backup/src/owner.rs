@@ -8,10 +8,12 @@
 //!
 //! Each record quotes the single object that its writer saw. If that object differs now, it is the newer of the two.
 
+mod stored;
+
+use self::stored::single_owner;
 use crate::set::format_time;
 use crate::signed;
 use crate::store::{OwnerObjects, Store, StoreError};
-use crate::stored::single_owner;
 use crate::succession::folder;
 use serde::{Deserialize, Serialize};
 use std::fmt;

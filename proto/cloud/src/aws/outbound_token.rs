@@ -4,8 +4,8 @@ use zeroize::Zeroizing;
 
 use super::config::{Config, Purpose};
 use super::credentials::{Provider, instance_region};
-use super::error_code::{code, throttled};
 use crate::context::Node;
+use crate::http::aws_error::{code, throttled};
 use crate::http::{self, Effect, Http, Response};
 use crate::options::is_identifier;
 use crate::{ErrorKind, Options, StoreError};

@@ -4,7 +4,6 @@
 
 use super::owner_log::owner_record_path;
 use super::{Store, StoreError};
-use crate::stored::single_owner_path;
 use bytes::Bytes;
 use futures::future::{try_join, try_join3};
 use std::collections::BTreeMap;
@@ -202,6 +201,11 @@ impl Store {
     fn with_cursor<T>(&self, cluster: &str, change: impl FnOnce(&mut OwnerCursor) -> T) -> T {
         change(self.owners.lock().entry(cluster.to_owned()).or_default())
     }
+}
+
+/// The one object in which an old location names its owner.
+fn single_owner_path(cluster: &str) -> String {
+    format!("timelines/{cluster}/owner")
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use jiff::fmt::rfc2822::DateTimeParser;
-pub(super) use proto_cloud::aws::error_code::{code, throttled};
+pub(super) use proto_cloud::http::aws_error::{code, throttled};
 use serde_json::Value;
 
 use super::config::{Config, Purpose};

@@ -10,12 +10,8 @@ use crate::store::OwnerObjects;
 const SINGLE_OWNER_CONTEXT: &[u8] = b"holdfast/v1/backup owner\n";
 const MARKER_RENEW_EVERY_MS: u64 = u64::MAX;
 
-pub(crate) fn single_owner_path(cluster: &str) -> String {
-    format!("timelines/{cluster}/owner")
-}
-
 /// The owner in the single object, if that is intact, by this signer, and no marker.
-pub(crate) fn single_owner(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
+pub(super) fn single_owner(seen: &OwnerObjects, cluster: &str, signer: &str) -> Option<Owner> {
     let owner = signed::parse::<Owner>(seen.single.as_deref()?, SINGLE_OWNER_CONTEXT, |owner| owner.signer.as_str());
     owner.filter(|owner| owner.cluster == cluster && owner.signer == signer && owner.renew_every_ms != MARKER_RENEW_EVERY_MS)
 }
@@ -34,7 +30,7 @@ mod tests {
         let signer = Signer::derive(&Key::from_bytes([7; 32]), "holdfast/v1/test signing", b"");
         let key = signer.public().to_string();
         let owner = |node| Owner { cluster: "07".into(), signer: key.clone(), node, ..Owner::default() };
-        let path = directory.path().join(single_owner_path("07"));
+        let path = directory.path().join("timelines/07/owner");
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         let put_single = |owner: Owner| std::fs::write(&path, signed::sign(&owner, SINGLE_OWNER_CONTEXT, &signer)).unwrap();
         for node in 0..7 {
