@@ -10,8 +10,12 @@ use crate::{
 /// The variants whose kind also has entries in the table of reasons.
 const PARTIAL_VARIANTS: [&str; 8] = ["Conflict", "Denied", "Invalid", "Limit", "NotReadable", "Sealed", "Throttled", "Violation"];
 /// These files handle the typed reasons as well as the variant.
-const ALLOWED: [&str; 3] =
-    ["node/domain/src/rejection", "node/domain/src/decide/guard/alerts.rs", "node/domain/src/decide/transact.rs"];
+const ALLOWED: [&str; 4] = [
+    "node/domain/src/rejection",
+    "node/domain/src/stored/rejections.rs",
+    "node/domain/src/decide/guard/alerts.rs",
+    "node/domain/src/decide/transact.rs",
+];
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     let sources = workspace.product_sources().filter(|source| !ALLOWED.iter().any(|path| source.path.starts_with(path)));
