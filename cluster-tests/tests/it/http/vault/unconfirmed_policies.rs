@@ -67,7 +67,10 @@ async fn a_stored_policy_keeps_its_meaning_and_blocks_changes_of_mounts_until_it
     let warned = root.send("POST", "sys/policies/acl/other", other.clone(), &[]).await;
     assert!(warned.code == 200 && warned.body.contains(ADVICE), "{warned:?}");
 
+    let records = || cli.stdout_of(&["audit", "query", "--operation", "policy.enforce"]).matches("policy.enforce").count();
+    let before = records();
     cli.stdout_of(&["policy", "confirm-upgrade", "--all"]);
+    assert_eq!((check()["policies"].clone(), records() - before), (json!([]), 2));
     assert_eq!(write().await, 403);
     cli.stdout_of(&["env", "create", "native"]);
     holder.expect_ok("POST", "sys/mounts/own", json!({ "type": "kv" }), &[]).await;
@@ -75,6 +78,4 @@ async fn a_stored_policy_keeps_its_meaning_and_blocks_changes_of_mounts_until_it
         root.expect_ok(method, path, body, &[]).await;
     }
     assert_eq!(root.send("POST", "sys/policies/acl/other", other, &[]).await.code, 204);
-    let recorded = cli.stdout_of(&["audit", "query", "--operation", "policy.enforce"]);
-    assert_eq!((check()["policies"].clone(), recorded.matches("policy.enforce").count()), (json!([]), 2));
 }
