@@ -57,9 +57,9 @@ fn every_command_and_flag_that_a_message_names_exists() {
     tree.build();
     assert!(["env lisst", "env list --al", "nothing"].iter().all(|line| !exists(&tree, line) && !parses(line)));
     let text = ["src", "../../node", "../web/src", "../../proto/python/src"].map(sources).concat();
-    let starts = ["`holdfast ", "\"holdfast ", "(holdfast "];
+    let starts = ["`holdfast ", "\"holdfast ", "(holdfast ", "&& holdfast "];
     let rests = starts.into_iter().flat_map(|start| text.split(start).skip(1));
-    let lines = rests.filter_map(|rest| rest.split(['`', '"', ')', ';', '$']).next()?.split("\\n").next());
+    let lines = rests.filter_map(|rest| rest.split(['`', '"', ')', ';', '$', '&']).next()?.split("\\n").next());
     let named: Vec<&str> = lines.filter(|line| !NOT_COMMANDS.contains(line)).collect();
     let unknown: Vec<_> = named.iter().filter(|line| !exists(&tree, line) && !parses(line)).collect();
     assert!(named.len() > 100 && unknown.is_empty(), "of {} commands, these do not exist: {unknown:#?}", named.len());

@@ -107,7 +107,7 @@ fn long_lived_role(state: &State, issuer: &Issuer, longest_ms: u64) -> Finding {
     );
     let fix = match state.vault_path_of_role(issuer) {
         Some(path) => format!("bao write {} token_ttl=8h token_max_ttl=24h", shell_word(&path)),
-        None => format!("holdfast issuer update {} --ttl 8h --max-ttl 24h", issuer.name),
+        None => format!("holdfast issuer update {} --ttl 8h", issuer.name),
     };
     Finding::new(Kind::LongLivedLogin, Severity::Warning, issuer.name.as_str(), detail, fix)
 }
