@@ -197,6 +197,9 @@ pub(crate) fn audit_leaves_match_the_decision(step: &Step<'_>) {
         assert_eq!(leaf.stamp_us, step.decision.stamp.0 + index as u64);
         assert_eq!(leaf.operation, event.operation() as u16);
         assert_eq!(leaf.actor, step.decision.actor.as_ref().map_or("-", |actor| actor.as_str()));
+        // The journal shows no role id.
+        let masked = node_domain::role_ids::masked(event);
+        let event = masked.as_ref().unwrap_or(event);
         let (outcome, reason) = match event {
             Event::Refused { rejection, .. } if rejection.is_violation() => (Outcome::Violation, audit_text(rejection)),
             Event::Refused { rejection, .. } if rejection.is_denial() => (Outcome::Denied, audit_text(rejection)),

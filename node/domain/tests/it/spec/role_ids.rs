@@ -14,8 +14,6 @@ fn a_role_id_is_masked_in_the_record_of_a_denial_a_violation_and_a_write() {
         granted_in(VAULT, "dev", "create update read", "*"),
         granted("outsider", "read", "app/*"),
     ]);
-    // One of the invariants expects a record to quote its refusal, which is what masking prevents.
-    let world = world.without_invariant_checks();
     for who in ["dev", "outsider", "root"] {
         let outcome = world.clone().when(who, put_in(VAULT, ENTRY));
         assert!(who == "root" || outcome.rejection().to_string().contains(ROLE_ID), "the error for the caller contains the id");

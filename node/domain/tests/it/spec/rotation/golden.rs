@@ -197,7 +197,8 @@ fn the_encoding_of_rotation_rows_never_changes() {
     let place = || environment(HOME);
     let world = given([]).when("root", with_running_rotation(read("under-way"))).then_is_done();
     let run = self::run(&world, "under-way");
-    let run = Run { beginning: beginning(), ..run };
+    let at = Stamp(1_790_000_000_008_000);
+    let run = Run { id: 11, secret: SecretId(5), beginning: beginning(), begun: at, since: at, failed: at, next_try: at, ..run };
     let spec = QueuedRotation { secret: SecretId(70_000), asked: example_cause(), since: Stamp(5) };
     let rows = [
         ("Connection", RotationRow::Connection(place(), Arc::new(*connection(Some("db/admin"))))),
