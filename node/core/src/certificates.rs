@@ -401,6 +401,9 @@ mod tests {
                 std::fs::write(&file, bytes).unwrap();
                 assert!(Certificates::load(&config.tls, 1).is_ok());
             }
+            std::fs::write(&file, key.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>()).unwrap();
+            let refused = Certificates::load(&config.tls, 1).err().unwrap().to_string();
+            assert!(refused.contains("UTF-16 without a byte-order mark"), "{refused}");
             std::fs::write(&file, key.replace('\n', "")).unwrap();
             let refused = Certificates::load(&config.tls, 1).err().unwrap().to_string();
             // The library shows bytes as numbers.

@@ -84,6 +84,12 @@ pub fn boot_error<E: std::fmt::Display>(step: impl Into<String>) -> impl FnOnce(
 /// Reads the file that the setting `key` names. Text is normalized to UTF-8 with Unix line endings; binary content is returned
 /// unchanged.
 pub fn read_setting_file(key: &str, path: &Path) -> Result<Vec<u8>, BootError> {
-    let bytes = std::fs::read(path).map_err(boot_error(format!("setting {key}: read {}", path.display())))?;
-    Ok(proto_text::decode(&bytes).map_or(bytes, |text| normalize_newlines(&text).into_bytes()))
+    let step = format!("setting {key}: read {}", path.display());
+    let bytes = std::fs::read(path).map_err(boot_error(step.as_str()))?;
+    match proto_text::decode(&bytes) {
+        Ok(text) => Ok(normalize_newlines(&text).into_bytes()),
+        // Text in UTF-16 or UTF-32. DER, which begins with a SEQUENCE, may have a zero in its length.
+        Err(error) if bytes.first() != Some(&0x30) && bytes.iter().take(4).any(|byte| *byte == 0) => Err(boot_error(step)(error)),
+        Err(_) => Ok(bytes),
+    }
 }

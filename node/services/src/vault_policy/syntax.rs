@@ -14,12 +14,15 @@ const DEPTH_MAX: usize = 16;
 /// If the syntax is invalid.
 pub fn parse_items(text: &str) -> Result<Vec<Value>, String> {
     if text.contains('\0') {
-        return Err("the text contains a null character".to_owned());
+        return Err("the text contains a null character: save the file as UTF-8, not UTF-16".to_owned());
     }
     // HCL 1 treats a lone carriage return as a space. A comment would then hide the rules that an editor shows on the next lines.
     let text = text.replace("\r\n", "\n").replace('\r', "\n");
     let mut parser = Parser { rest: &text };
     parser.document().map_err(|why| {
+        if proto_text::has_bom(text.as_bytes()) {
+            return "the text begins with a byte-order mark: save the file as UTF-8 without one".to_owned();
+        }
         let line = text[..text.len() - parser.rest.len()].matches('\n').count() + 1;
         format!("line {line}: {why}")
     })

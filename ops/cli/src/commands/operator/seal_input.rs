@@ -23,10 +23,12 @@ pub(crate) fn prompt_secret(prompt: &str) -> Result<Zeroizing<String>, Failure> 
     let text = if io::stdin().is_terminal() {
         terminal::read_hidden(prompt, Accept::OneLine).map_err(|error| failed(&error))?
     } else {
-        read_line().map(Zeroizing::new).map_err(|error| failed(&error))?
+        let line = read_line().map_err(|error| failed(&error))?;
+        proto_text::decode(&line).map_err(|error| {
+            Failure::usage(format!("cannot read the {prompt}"), error.reason, "give it at the prompt, or as a line in UTF-8")
+        })?
     };
-    // PowerShell begins what it pipes with a byte-order mark.
-    let text = proto_text::strip_bom(&text).trim();
+    let text = text.trim();
     if text.is_empty() {
         return Err(Failure::usage(
             format!("no {prompt} was given"),
@@ -38,10 +40,10 @@ pub(crate) fn prompt_secret(prompt: &str) -> Result<Zeroizing<String>, Failure> 
 }
 
 /// Reads only one line, and leaves the rest for the next prompt.
-fn read_line() -> io::Result<String> {
-    let mut text = String::new();
-    io::stdin().lock().take(BYTES_MAX).read_line(&mut text)?;
-    Ok(text)
+fn read_line() -> io::Result<Zeroizing<Vec<u8>>> {
+    let mut line = Zeroizing::new(Vec::new());
+    io::stdin().lock().take(BYTES_MAX).read_until(b'\n', &mut line)?;
+    Ok(line)
 }
 
 /// Reads the setup code that uninitialized nodes require, from `file` or else the file beside the profile. Empty if there is
