@@ -55,11 +55,11 @@ fn a_rule_for_one_environment_does_not_apply_to_another() {
 fn a_rule_for_one_environment_grants_no_system_capability() {
     given([granted_in("production", "ana", "tokens policies environments audit cluster", "*")])
         .when("ana", list_tokens())
-        .then_denies("ana may not tokens  in the system: no rule allows it")
+        .then_denies("ana may not see or change tokens: no rule allows it")
         .when("ana", create_environment("test"))
-        .then_denies("ana may not environments test in the system: no rule allows it")
+        .then_denies("ana may not create or delete environments (test): no rule allows it")
         .when("ana", query_audit(""))
-        .then_denies("ana may not audit  in the system: no rule allows it");
+        .then_denies("ana may not read the journal: no rule allows it");
 }
 
 #[test]

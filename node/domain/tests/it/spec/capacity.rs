@@ -64,7 +64,7 @@ const CAPACITY_FIXTURES: &[CapacityFixture] = &[
     },
     CapacityFixture {
         caps: &["read-nodes", "members"],
-        prepare: |_| {},
+        prepare: |world| world.establish_all([members::report_members(&[(1, "a", true)])]),
         create: |world, number| {
             let mut placements: Vec<_> = world.state.members().members().map(|(id, _)| (id, "a", id == 1)).collect();
             placements.push((READ_NODE_IDS.start + u64::from(number), "a", false));

@@ -111,7 +111,7 @@ fn conditions_also_apply_to_listing() {
     .and(calling_from(Some("11.0.0.1")))
     .when("bob", list("db/"))
     .when("ana", list(""))
-    .then_denies("ana may not list  in production: no rule allows it");
+    .then_denies("ana may not list secrets in production: no rule allows it");
 }
 
 #[test]

@@ -45,7 +45,7 @@ fn creating_an_environment_needs_the_capability_on_its_name() {
         .then_records(["environment.create qa-one - done"])
         .by("ana")
         .when("ana", create_environment("prod"))
-        .then_denies("ana may not environments prod in the system: no rule allows it")
+        .then_denies("ana may not create or delete environments (prod): no rule allows it")
         .then_records(["environment.create prod - denied"]);
 }
 

@@ -44,6 +44,8 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
 
 /// The last feature level at which the state kept no exposures.
 const BEFORE_EXPOSURES: u32 = 13;
+/// The last one at which an exposure followed copies, and not fingerprints.
+const BEFORE_FINGERPRINTS: u32 = 15;
 
 fn ask(command: AreaCommand) -> Request {
     Box::new(|_| Command::Area(Box::new(command)))
@@ -126,7 +128,7 @@ fn a_value_that_a_leaver_knows_is_queued_for_rotation_during_a_grace_period() {
 
 #[test]
 fn an_exposure_follows_its_value() {
-    let mut world = given([added("a", 1), done(copy("a", "early"))]);
+    let mut world = given_at(BEFORE_FINGERPRINTS, [added("a", 1), done(copy("a", "early"))]);
     let steps = [
         (report_leak("a"), "a early"),
         (put("a"), "early"),
@@ -146,7 +148,7 @@ fn an_exposure_follows_its_value() {
 
 #[test]
 fn a_read_of_a_version_that_is_no_longer_kept_exposes_its_copy() {
-    let mut world = given([added("a", 1), done(copy("a", "b"))]);
+    let mut world = given_at(BEFORE_FINGERPRINTS, [added("a", 1), done(copy("a", "b"))]);
     world.establish_all((0..12).map(|_| put("a")));
     assert!(world.secret("a").version(1).is_none());
     let read = vec![(first_version(&world, "a"), Access::Read)];
@@ -187,7 +189,9 @@ fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_t
         assert!(world.state.exposure_gap().is_some());
         world = world.when("root", system_command(step)).then_is_done();
     }
-    assert_eq!((open_exposure_paths(&world).as_str(), world.state.exposure_gap()), ("a", None));
+    assert_eq!(open_exposure_paths(&world), "a");
+    // The search is finished. Only the old values remain to be compared.
+    assert!(world.state.exposure_gap().is_some_and(|gap| gap.contains("have not all been compared")));
     let enable = identity(IdentityCommand::EnableUser { name: IdentityName::parse("ana").unwrap() });
     assert_eq!(open_exposure_paths(&world.when("root", enable).then_is_done()), "");
 }

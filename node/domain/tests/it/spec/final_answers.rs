@@ -163,7 +163,8 @@ fn a_refusal_expires_an_hour_after_its_first_attempt() {
 #[test]
 fn a_flood_of_refusals_is_bounded_and_evicts_no_receipt() {
     let receipts = |state: &State| state.rows().filter(|row| matches!(row, StateRow::Receipt(_))).count();
-    for (text_bytes, kept) in [(1, limits::RECEIPTS_MAX), (1024, limits::FINAL_ANSWERS_BYTES_MAX / 1024)] {
+    // A refusal has its text twice: as its cause, and as its message.
+    for (text_bytes, kept) in [(1, limits::RECEIPTS_MAX), (1024, limits::FINAL_ANSWERS_BYTES_MAX / 2048)] {
         let refused = given([added("a", 1)])
             .when("root", refused_by_node(Operation::SecretPut, Rejection::invalid("x".repeat(text_bytes))));
         let mut state = refused.world.state;

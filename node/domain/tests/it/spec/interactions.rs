@@ -160,9 +160,9 @@ fn an_environment_bound_token_has_no_system_access_and_sees_no_plans_for_other_e
     let world = world.and(granted("ana", "tokens keys identities", "*")).and(bound_to_staging("ana"));
     world
         .when("ana", create_token("zoe", &["of-ana"]))
-        .then_denies("ana may not tokens zoe in the system: the token is valid in staging only")
+        .then_denies("ana may not see or change tokens (zoe): the token is valid in staging only")
         .when("ana", seal(HOME))
-        .then_denies("ana may not keys production in the system: the token is valid in staging only")
+        .then_denies("ana may not see or change keys (production): the token is valid in staging only")
         .when("ana", read_plan(id))
         .then_refuses(&format!("promotion {id} does not exist"))
         .when("ana", guard(GuardCommand::CancelPromotion { id }))

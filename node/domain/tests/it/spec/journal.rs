@@ -80,9 +80,9 @@ fn journal_queries_and_cluster_requests_leave_a_record() {
         .when("bob", promote(3))
         .then_records(["cluster.promote - node-3 done"])
         .when("ana", promote(3))
-        .then_denies("ana may not cluster node-3 in the system: no rule allows it")
+        .then_denies("ana may not see or change the cluster (node-3): no rule allows it")
         .when("bob", query_audit("x"))
-        .then_denies("bob may not audit  in the system: no rule allows it");
+        .then_denies("bob may not read the journal: no rule allows it");
 }
 
 #[test]
@@ -91,11 +91,11 @@ fn audit_permission_on_some_paths_does_not_allow_queries_about_principals() {
     let audit_request = |operation| -> Request { Box::new(move |_| Command::Audit { operation, subject: "app/build".into() }) };
     let world = given([granted("ana", "audit", "app/*"), granted("ana", "audit", "+")]);
     for operation in [AuditQuery, AuditSeen, AuditTotals] {
-        world.clone().when("ana", audit_request(operation)).then_denies("ana may not audit  in the system: no rule allows it");
+        world.clone().when("ana", audit_request(operation)).then_denies("ana may not read the journal: no rule allows it");
     }
     // The same applies to a caller who is denied every single name.
     let world = world.and(granted("ana", "audit", "*")).and(denied("ana", "audit", "+"));
-    world.when("ana", audit_request(AuditQuery)).then_denies("ana may not audit  in the system: policy of-ana denies +");
+    world.when("ana", audit_request(AuditQuery)).then_denies("ana may not read the journal: policy of-ana denies +");
 }
 
 #[test]

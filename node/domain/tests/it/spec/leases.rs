@@ -207,10 +207,12 @@ fn creating_the_connection_of_a_pending_role_requires_permission_for_that_role()
     let connection = || rotation::ask(rotation::put_connection(None));
     let world = given([granted("ana", "governance", "creds/*"), granted("gus", "governance", "~databases/config/*")]);
     let outcome = world.when("ana", ask(put_role()));
-    let outcome = outcome.then_denies("ana may not governance orders-db in production: no rule allows it");
+    let outcome = outcome
+        .then_denies("ana may not see or change rules for values and settings of environments (orders-db): no rule allows it");
     let world = outcome.and(granted("ana", "governance", "~databases/config/orders-db"));
     let outcome = world.when("ana", ask(put_role())).then_is_done().when("gus", connection());
-    let outcome = outcome.then_denies("gus may not governance creds/orders in production: no rule allows it");
+    let outcome = outcome
+        .then_denies("gus may not see or change rules for values and settings of environments (creds/orders): no rule allows it");
     outcome.when("ana", connection()).then_is_done();
 }
 
@@ -219,7 +221,7 @@ fn using_a_webhook_without_an_admin_secret_requires_governance_of_the_connection
     let world = given([added("eve/x", 1), done(rotation::ask(rotation::put_connection(None)))]);
     let world =
         world.and(granted("eve", "governance read update", "creds/*")).and(granted("eve", "governance read update", "eve/*"));
-    let denied = "eve may not governance orders-db in production: no rule allows it";
+    let denied = "eve may not see or change rules for values and settings of environments (orders-db): no rule allows it";
     let outcome = world.when("eve", ask(put_role())).then_denies(denied);
     let outcome = outcome.when("eve", rotation::ask(rotation::entry::of_user("eve/x", "admin"))).then_denies(denied);
     let world = outcome.and(granted("eve", "governance", "orders-db"));

@@ -20,7 +20,12 @@ fn with_setting(secret_path: &'static str) -> World {
         added_in(VAULT, "kv/other", 1),
         added_in(VAULT, secret_path, 1),
     ]);
-    world.when("ada", during_request(Scope::Other, put_in(VAULT, secret_path))).then_is_done()
+    world.when("ada", by_route(put_in(VAULT, secret_path))).then_is_done()
+}
+
+/// The request as the setting's own route of the Vault API sends it.
+pub(super) fn by_route(request: Request) -> Request {
+    during_request(Scope::Other, request)
 }
 
 fn during_request(scope: Scope, request: Request) -> Request {

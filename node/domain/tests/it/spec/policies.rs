@@ -63,7 +63,7 @@ fn a_placeholder_policy_allows_nothing_and_replaces_no_existing_policy() {
         .world
         .and(granted("ana", "read", "*"))
         .when("ana", await_policy("new"))
-        .then_denies("ana may not policies new in the system: no rule allows it");
+        .then_denies("ana may not see or change policies (new): no rule allows it");
 }
 
 #[test]
@@ -74,12 +74,12 @@ fn changing_policies_needs_the_capability_on_their_names() {
         .when("ana", delete_policy("team-db"))
         .then_records(["policy.delete - team-db done"])
         .when("ana", put_policy("other", vec![]))
-        .then_denies("ana may not policies other in the system: no rule allows it")
+        .then_denies("ana may not see or change policies (other): no rule allows it")
         .then_records(["policy.put - other denied"])
         .when("ana", delete_policy("other"))
-        .then_denies("ana may not policies other in the system: no rule allows it")
+        .then_denies("ana may not see or change policies (other): no rule allows it")
         .when("ana", list_policies())
-        .then_denies("ana may not policies  in the system: no rule allows it");
+        .then_denies("ana may not see or change policies: no rule allows it");
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn the_holder_of_a_policy_may_read_it() {
         .when("ana", read_policy("of-ana"))
         .then_records(["policy.read - of-ana done"])
         .when("ana", read_policy("of-bob"))
-        .then_denies("ana may not policies of-bob in the system: no rule allows it")
+        .then_denies("ana may not see or change policies (of-bob): no rule allows it")
         .then_records(["policy.read - of-bob denied"]);
 }
 
@@ -155,7 +155,7 @@ fn any_caller_can_test_their_own_permissions_and_the_query_is_recorded() {
 fn testing_the_permissions_of_others_needs_the_capability_on_all_policies() {
     given([granted("ana", "policies", "team-*"), granted("bob", "policies", "*")])
         .when("ana", test_policy(question(TestedCaller::Principal(principal("bob")), "a")))
-        .then_denies("ana may not policies  in the system: no rule allows it")
+        .then_denies("ana may not see or change policies: no rule allows it")
         .then_records(["policy.test production read a denied"])
         .when("bob", test_policy(question(TestedCaller::Principal(principal("ana")), "a")))
         .then_records(["policy.test production read a as ana done"]);
@@ -215,7 +215,7 @@ fn a_cached_result_for_one_holder_is_never_returned_for_another() {
 fn simulating_needs_policies_and_the_journal() {
     given([granted("ana", "policies", "*"), granted("bob", "policies audit", "*")])
         .when("ana", simulate_policy("p", vec![]))
-        .then_denies("ana may not audit  in the system: no rule allows it")
+        .then_denies("ana may not read the journal: no rule allows it")
         .then_records(["policy.simulate - p denied"])
         .when("bob", simulate_policy("p", vec![rule("read", "*"); limits::POLICY_RULES_MAX + 1]))
         .then_refuses("a policy has at most 256 rules")

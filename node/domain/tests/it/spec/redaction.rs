@@ -43,10 +43,11 @@ fn a_pasted_token_is_redacted_in_batch_reads_and_alerts() {
 fn a_refusal_is_short_in_the_journal_however_long_its_cause() {
     let long: &'static str = "why ".repeat(1 << 20).leak();
     let outcome = given([]).when("root", malformed("a", long));
-    let [Event::Refused { rejection: Rejection::Invalid(why), .. }, ..] = outcome.decision.events.as_slice() else {
+    let [Event::Refused { rejection, .. }, ..] = outcome.decision.events.as_slice() else {
         panic!("{:?}", outcome.decision.events.len())
     };
-    assert_eq!(why.len(), limits::REFUSAL_TEXT_BYTES_MAX);
+    assert_eq!(node_domain::testing::audit_text(rejection).len(), limits::REFUSAL_TEXT_BYTES_MAX);
+    assert!(format!("{rejection:?}").len() < 3 * limits::REFUSAL_TEXT_BYTES_MAX, "its cause is cut too");
 }
 
 #[test]

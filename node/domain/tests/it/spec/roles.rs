@@ -38,7 +38,7 @@ fn a_role_change_applies_immediately_to_existing_tokens() {
     .when("root", delete_role("dba"))
     .then_records(["role.delete - dba done"])
     .when("ana", list(""))
-    .then_denies("ana may not list  in production: no rule allows it");
+    .then_denies("ana may not list secrets in production: no rule allows it");
 }
 
 #[test]
@@ -107,10 +107,10 @@ fn changing_roles_needs_the_capability_on_their_names() {
         .then_records(["role.read - team-db done"])
         .when("ana", delete_role("team-db"))
         .when("ana", put_role("other", &[]))
-        .then_denies("ana may not policies other in the system: no rule allows it")
+        .then_denies("ana may not see or change policies (other): no rule allows it")
         .then_records(["role.put - other denied"])
         .when("ana", list_roles())
-        .then_denies("ana may not policies  in the system: no rule allows it")
+        .then_denies("ana may not see or change policies: no rule allows it")
         .when("root", list_roles())
         .then_records(["role.list - - done"]);
 }

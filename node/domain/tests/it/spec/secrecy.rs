@@ -77,7 +77,7 @@ fn a_denied_revocation_reveals_neither_the_owner_nor_the_existence_of_the_token(
     let gone = given(facts()).and(done(revoke("bob"))).when("ana", revoke("bob"));
     assert_eq!(there.rejection(), gone.rejection());
     assert_eq!(there.decision.events, gone.decision.events);
-    there.then_denies(&format!("ana may not tokens {bobs} in the system: no rule allows it"));
+    there.then_denies(&format!("ana may not see or change tokens ({bobs}): no rule allows it"));
 }
 
 #[test]

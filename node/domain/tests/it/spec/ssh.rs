@@ -268,12 +268,16 @@ fn creating_a_role_requires_governance_of_its_certificate_authority() {
         || put_role("team/eve", SshRole { users: texts(&["*"]), ..signing_role(user_certificate_settings()) });
     let world = given([done(put_authority("team/ca")), granted("eve", "governance", "ssh/roles/team/*")]);
     let outcome = world.when("eve", put_wildcard_role());
-    let outcome = outcome.then_denies("eve may not governance ssh/config/team/ca in production: no rule allows it");
+    let outcome = outcome.then_denies(
+        "eve may not see or change rules for values and settings of environments (ssh/config/team/ca): no rule allows it",
+    );
     let world = outcome.and(granted("eve", "governance", "ssh/config/team/ca")).when("eve", put_wildcard_role()).then_is_done();
     let otp_role = SshRole { gives: SshRoleKind::Passwords(OtpSettings::default()), ..signing_role(user_certificate_settings()) };
     let world = world.when("eve", put_role("team/door", otp_role.clone())).then_is_done();
     let outcome = world.and(granted("eve", "governance", "ssh/roles/door")).when("eve", put_role("door", otp_role));
-    outcome.then_denies("eve may not governance ssh/config/ca in production: no rule allows it");
+    outcome.then_denies(
+        "eve may not see or change rules for values and settings of environments (ssh/config/ca): no rule allows it",
+    );
 }
 
 #[test]

@@ -51,7 +51,7 @@ fn creating_tokens_needs_the_capability_on_the_principal() {
         .then_records(["token.create - ci-build done"])
         .by("ana")
         .when("ana", create_token("bob", &["of-ana"]))
-        .then_denies("ana may not tokens bob in the system: no rule allows it")
+        .then_denies("ana may not see or change tokens (bob): no rule allows it")
         .then_records(["token.create - bob denied"]);
 }
 
@@ -62,10 +62,10 @@ fn permission_on_token_create_allows_tokens_only_in_the_callers_own_name() {
         .then_records(["token.create - ana done"])
         .by("ana")
         .when("ana", create_token("bob", &["of-ana"]))
-        .then_denies("ana may not tokens bob in the system: no rule allows it")
+        .then_denies("ana may not see or change tokens (bob): no rule allows it")
         .and(denied("ana", "tokens", "ana"))
         .when("ana", create_token("ana", &["of-ana"]))
-        .then_denies("ana may not tokens ana in the system: policy of-ana denies ana");
+        .then_denies("ana may not see or change tokens (ana): policy of-ana denies ana");
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn listing_tokens_needs_the_capability_on_all_of_them() {
         .when("ana", list_tokens())
         .then_records(["token.list - - done"])
         .when("bob", list_tokens())
-        .then_denies("bob may not tokens  in the system: no rule allows it")
+        .then_denies("bob may not see or change tokens: no rule allows it")
         .then_records(["token.list - - denied"]);
 }
 
@@ -249,14 +249,14 @@ fn the_principal_name_of_the_cluster_is_reserved() {
         .then_refuses("the principal holdfast is reserved for the cluster itself: choose another name")
         .and(granted("bob", "tokens", "ci-*"))
         .when("bob", create_token("holdfast", &["of-bob"]))
-        .then_denies("bob may not tokens holdfast in the system: no rule allows it");
+        .then_denies("bob may not see or change tokens (holdfast): no rule allows it");
 }
 
 #[test]
 fn only_a_holder_of_the_root_policy_can_create_a_token_named_root() {
     given([granted("ana", "tokens", "*"), holds_token("bob", &["root"], 0)])
         .when("ana", create_token("root", &["of-ana"]))
-        .then_denies("ana may not tokens root in the system: only a holder of the policy root may create a token for root")
+        .then_denies("ana may not see or change tokens (root): only a holder of the policy root may create a token for root")
         .then_records(["token.create - root denied"])
         .when("bob", create_token("root", &["of-ana"]))
         .then_refuses("a token with the name root must have the policy root: choose another name")

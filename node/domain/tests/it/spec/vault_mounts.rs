@@ -1,5 +1,6 @@
 //! Vault mounts: which paths they may have, which folder stores them, and which permissions apply to them.
 
+use super::login_settings::by_route;
 use super::vault_settings::{VAULT, set_custom_metadata};
 use super::world::bootstrap_spec;
 use super::*;
@@ -307,17 +308,17 @@ fn the_user_and_role_names_of_two_auth_methods_cannot_collide() {
     for at in ["logins/team.ldap", "logins/team", "logins/team/ldap/more"] {
         let why = "its user and role names would collide with those of another auth method: choose another path";
         let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        with_auth_methods(at).when("eve", set_custom_metadata(at, [("type", "ldap")])).then_denies(&expected);
+        with_auth_methods(at).when("eve", by_route(set_custom_metadata(at, [("type", "ldap")]))).then_denies(&expected);
     }
     let below = [
         added_in(VAULT, "logins/kubernetes/prod", 1),
         done(set_custom_metadata("logins/kubernetes/prod", [("type", "kubernetes")])),
     ];
     with_setup(with_auth_methods("logins/kubernetes"), below)
-        .when("eve", set_custom_metadata("logins/kubernetes", [("type", "kubernetes")]))
+        .when("eve", by_route(set_custom_metadata("logins/kubernetes", [("type", "kubernetes")])))
         .then_is_done();
     with_auth_methods("logins/team/other")
-        .when("eve", set_custom_metadata("logins/team/other", [("type", "ldap")]))
+        .when("eve", by_route(set_custom_metadata("logins/team/other", [("type", "ldap")])))
         .then_is_done();
 }
 
@@ -326,23 +327,25 @@ fn ldap_cannot_be_mounted_at_a_path_used_for_password_logins() {
     for at in ["logins/userpass", "logins/people", "logins/production/userpass", "logins/production/people"] {
         let why = "that path is used for password logins: choose another path";
         let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        let outcome = with_auth_methods(at).when("eve", set_custom_metadata(at, [("type", "ldap")])).then_denies(&expected);
-        outcome.when("eve", set_custom_metadata(at, [("type", "userpass")])).then_is_done();
+        let outcome =
+            with_auth_methods(at).when("eve", by_route(set_custom_metadata(at, [("type", "ldap")]))).then_denies(&expected);
+        outcome.when("eve", by_route(set_custom_metadata(at, [("type", "userpass")]))).then_is_done();
     }
     let of_namespace = [
         added_in(VAULT, "logins/production/staff", 1),
         done(set_custom_metadata("logins/production/staff", [("type", "userpass")])),
     ];
     let outcome = with_setup(with_auth_methods("logins/staff"), of_namespace)
-        .when("eve", set_custom_metadata("logins/staff", [("type", "ldap")]));
+        .when("eve", by_route(set_custom_metadata("logins/staff", [("type", "ldap")])));
     assert!(outcome.rejection().to_string().ends_with("that path is used for password logins: choose another path"));
-    let outcome = with_auth_methods("logins/jwt").when("eve", set_custom_metadata("logins/jwt", [("type", "kubernetes")]));
+    let outcome =
+        with_auth_methods("logins/jwt").when("eve", by_route(set_custom_metadata("logins/jwt", [("type", "kubernetes")])));
     outcome.then_denies(
         "eve may not write auth method jwt in the system: Vault clients expect another type of auth method at that path: \
          choose another path",
     );
     with_auth_methods("logins/production/ldap")
-        .when("eve", set_custom_metadata("logins/production/ldap", [("type", "ldap")]))
+        .when("eve", by_route(set_custom_metadata("logins/production/ldap", [("type", "ldap")])))
         .then_is_done();
 }
 
@@ -351,10 +354,9 @@ fn shadowing_a_cluster_auth_method_in_a_namespace_requires_permission_on_it() {
     const AT: &str = "logins/production/ldap";
     let permissions = [granted_in(VAULT, "eve", "metadata", "logins/production/*"), granted("eve", "identities", "production*")];
     let world = with_setup(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), permissions);
-    let enable = || set_custom_metadata(AT, [("type", "ldap")]);
+    let enable = || by_route(set_custom_metadata(AT, [("type", "ldap")]));
     world.clone().when("eve", enable()).then_is_done();
-    let expected =
-        "eve may not identities ldap in the system: no rule allows it; users of production log in at ldap/: choose another path";
+    let expected = "eve may not see or change users, machines and other logins (ldap): no rule allows it; users of production log in at ldap/: choose another path";
     let enabled = with_setup(
         world.clone(),
         [added_in(VAULT, "logins/ldap", 1), done(set_custom_metadata("logins/ldap", [("type", "ldap")]))],

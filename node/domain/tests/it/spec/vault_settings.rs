@@ -1,5 +1,6 @@
 //! Policies and roles written by Vault clients are stored as secrets, and take effect on behalf of an administrator.
 
+use super::login_settings::by_route;
 use super::*;
 use node_domain::Command;
 use node_domain::areas::transit::{KeyOperation, TransitCommand};
@@ -30,7 +31,7 @@ fn permission_to_write_secrets_does_not_allow_writing_vault_roles_or_policies() 
         .then_denies("dev may not write policies/app in vault: no rule allows it; it takes policies on \"app\", too")
         .when("dev", put_in(VAULT, "kv/app/db"))
         .then_is_done()
-        .when("ana", put_in(VAULT, "roles-elsewhere/jwt/ci-web"))
+        .when("ana", by_route(put_in(VAULT, "roles-elsewhere/jwt/ci-web")))
         .then_is_done()
         .when("ana", put_in(VAULT, "roles-elsewhere/jwt/admin"))
         .then_denies(
@@ -50,7 +51,7 @@ pub(super) fn set_custom_metadata<const N: usize>(
 
 #[test]
 fn a_role_of_a_mount_named_after_another_type_requires_permission_on_its_qualified_name() {
-    let role = || put_in(VAULT, "roles-elsewhere/kubernetes/web");
+    let role = || by_route(put_in(VAULT, "roles-elsewhere/kubernetes/web"));
     let world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "ana", "create update", "*"),

@@ -23,7 +23,7 @@ fn put_item_with_metadata(secret_path: &'static str, metadata: MetadataPatch) ->
 
 #[test]
 fn changing_the_metadata_of_an_existing_secret_requires_the_metadata_capability() {
-    let expected = "ana may not metadata a in production: no rule allows it; you can still write the value alone";
+    let expected = "ana may not change the metadata of a in production: no rule allows it; you can still write the value alone";
     let changes = [described("mine"), tagged(&["mine"]), of_type(SecretType::Token), valid_for_ms(1), max_versions(100)];
     for about in changes {
         given([added("a", 1), ana_may_write()])
@@ -56,7 +56,7 @@ fn the_creator_of_a_secret_may_set_its_metadata_and_repeating_it_changes_nothing
 fn a_copy_that_changes_the_metadata_of_its_target_requires_the_metadata_capability() {
     given([done(put_about("a", described("of a"))), added("b", 1), ana_may_write()])
         .when("ana", copy_if("a", "b", 1))
-        .then_denies("ana may not metadata b in production: no rule allows it; you can still write the value alone")
+        .then_denies("ana may not change the metadata of b in production: no rule allows it; you can still write the value alone")
         .when("ana", copy("a", "c"))
         .then_writes(1)
         .when("ana", copy_if("a", "c", 1))

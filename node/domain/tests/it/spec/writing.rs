@@ -214,7 +214,11 @@ fn a_version_keeps_its_expiry_when_the_ttl_is_changed_later() {
         let chosen = MetadataPatch { ttl_ms: Some(days * DAY_MS), ..of_type(SecretType::Password) };
         let world = given([done(put_about("a", chosen)), done(put_about("a", valid_for_ms(0)))]);
         let outcome = world.and(later_ms((days + 1) * DAY_MS)).when("root", read("a")).then_reads(["new value"]);
-        assert!(matches!(outcome.when("root", read_version("a", 1)).answer, Err(Rejection::NotReadable { .. })), "{days} days");
+        assert_eq!(
+            outcome.when("root", read_version("a", 1)).rejection().kind(),
+            node_domain::RejectionKind::NotReadable,
+            "{days} days"
+        );
     }
 }
 

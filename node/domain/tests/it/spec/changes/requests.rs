@@ -70,7 +70,7 @@ fn rejection_cancellation_and_expiry_destroy_the_value() {
     assert!(has_value(&late));
     for closed in [world.clone().and(by("bo", reject())), world.and(by("paul", cancel())), late.and(done(expire()))] {
         assert!(!has_value(&closed));
-        closed.when("paul", apply()).then_fails_with("not open");
+        closed.when("paul", apply()).then_fails_with("must be open");
     }
 }
 

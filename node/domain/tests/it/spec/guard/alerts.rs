@@ -235,9 +235,9 @@ fn the_alerts_capability_allows_reading_and_acknowledging_alerts_and_managing_si
         .when("ana", guard(GuardCommand::Acknowledge { alert: 1 }))
         .then_refuses("alert 1 does not exist")
         .when("bob", guard(GuardCommand::ListAlerts))
-        .then_denies("bob may not alerts  in the system: no rule allows it")
+        .then_denies("bob may not see or change alerts: no rule allows it")
         .when("bob", sink("mine", Severity::Note))
-        .then_denies("bob may not alerts mine in the system: no rule allows it")
+        .then_denies("bob may not see or change alerts (mine): no rule allows it")
         .when("ana", guard(GuardCommand::ListSinks))
         .when("ana", guard(GuardCommand::DeleteSink { name: sink_name("chat") }))
         .then_records(["sink.delete - chat done"])
@@ -327,9 +327,9 @@ fn a_rising_severity_reaches_every_sink_although_the_warning_was_delivered_and_a
 }
 
 #[test]
-fn during_an_upgrade_a_rising_severity_is_deduplicated_as_on_older_nodes() {
+fn in_a_log_of_level_13_a_rising_severity_is_deduplicated() {
     assert_eq!(
-        alerts(&with_alert_raised(with_alert_raised(given([]), Severity::Warning), Severity::Critical)),
+        alerts(&with_alert_raised(with_alert_raised(given_at(13, []), Severity::Warning), Severity::Critical)),
         ["node critical disk ×2"]
     );
 }

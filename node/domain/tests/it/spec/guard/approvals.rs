@@ -97,16 +97,9 @@ fn an_approver_cannot_approve_again_with_a_token_created_under_another_name() {
     let (world, id) = planned();
     let create_zoe = || -> Fact { Box::new(|world| world.token_for("bob", "zoe", vec![policy("of-bob")], 0)) };
     let world = world.and(done(require_approvals(2))).and(granted("bob", "tokens", "*")).and(create_zoe());
-    for [first, second] in [["bob", "zoe"], ["zoe", "bob"]] {
-        let outcome = world.clone().when(first, approve(id)).when(second, approve(id));
-        outcome.then_refuses(&format!("approval of promotion {id} by {second} exists already"));
-    }
-    // Temporarily revoking that token does not help either.
-    let world = world.when("zoe", approve(id)).then_is_done().and(done(revoke("zoe")));
-    let world = world.when("bob", approve(id)).then_is_done().and(create_zoe());
-    let expected =
-        format!("promotion {id} is not approved yet: it has 1 of 2 approvals (bob approved it but no longer has permission to)");
-    world.when("ana", apply(id)).then_refuses(&expected);
+    world.clone().when("zoe", approve(id)).then_fails_with("needs a person's own login");
+    let world = world.when("bob", approve(id)).when("zoe", approve(id)).then_fails_with("needs a person's own login");
+    world.when("ana", apply(id)).then_fails_with("it has 1 of 2 approvals");
 }
 
 #[test]
@@ -134,16 +127,13 @@ fn an_approver_cannot_approve_again_as_a_user_they_created() {
 }
 
 #[test]
-fn two_approvals_by_what_may_be_the_same_person_raise_an_alert() {
+fn tokens_that_one_person_created_cannot_approve() {
     let (world, id) = planned();
     let mut world = world.and(done(require_approvals(2))).and(granted("bob", "tokens", "*"));
     for who in ["zoe", "yan"] {
         world.token_for("bob", who, vec![policy("of-bob")], 0);
     }
-    let world = world.when("zoe", approve(id)).when("yan", approve(id)).then_is_done();
-    let expected = format!(
-        "zoe and yan approved promotion {id} to production, and bob created the tokens of both: check that they are two \
-         different people"
-    );
-    assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == expected));
+    for who in ["zoe", "yan"] {
+        world.clone().when(who, approve(id)).then_fails_with("needs a person's own login");
+    }
 }

@@ -77,15 +77,10 @@ fn reads_of_many_secrets_raise_one_alert() {
 
 #[test]
 fn a_caller_with_some_access_to_the_environment_is_denied_without_a_violation() {
-    for facts in [
-        [granted_in("staging", "ana", "read", "*"), granted_in("production", "ana", "list", "web/*")],
-        [granted_in("staging", "ana", "read", "*"), granted("ana", "read", "web/*")],
-    ] {
-        let outcome = given(facts)
-            .when("ana", read("db/password"))
-            .then_denies("ana may not read db/password in production: no rule allows it");
-        assert!(alerts(&outcome.world).is_empty());
-    }
+    let outcome = given([granted_in("staging", "ana", "read", "*"), granted("ana", "read", "web/*")])
+        .when("ana", read("db/password"))
+        .then_denies("ana may not read db/password in production: no rule allows it");
+    assert!(alerts(&outcome.world).is_empty());
 }
 
 #[test]

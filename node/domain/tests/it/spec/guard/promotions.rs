@@ -84,8 +84,13 @@ fn status(world: &World, id: u64) -> &'static str {
 fn an_approved_plan_writes_all_versions_atomically_and_the_journal_records_both_sides() {
     let (world, id) = planned();
     assert_eq!(status(&world, id), "open");
-    let world =
-        world.when("bob", approve(id)).then_records([&format!("promotion.approve production promotion v{id} done")]).world;
+    let world = world
+        .when("bob", approve(id))
+        .then_records([
+            &format!("promotion.approve production promotion v{id} done"),
+            &format!("alert.raise - promote {id} approved done"),
+        ])
+        .world;
     assert_eq!(status(&world, id), "approved");
     let world = world
         .when("ana", apply(id))
@@ -195,7 +200,10 @@ fn the_creator_of_the_requesting_token_cannot_approve_even_after_it_is_revoked()
     let world = world.when("root", approve(id)).then_denies(&expected(id, "root")).world;
     let world = world.when("ana", revoke("zoe")).then_is_done();
     let world = world.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
-    world.when("bob", approve(id)).then_records([&format!("promotion.approve production promotion v{id} done")]);
+    world.when("bob", approve(id)).then_records([
+        &format!("promotion.approve production promotion v{id} done"),
+        &format!("alert.raise - promote {id} approved done"),
+    ]);
 }
 
 #[test]
@@ -234,10 +242,10 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
 }
 
 #[test]
-fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
+fn a_token_from_the_creator_of_the_requester_cannot_approve() {
     let world = with_zoe();
     let world = world.and(granted_in("vault", "ana", "identities", "token/create-orphan"));
-    // The alert is also raised when yan's token is an orphan.
+    // Neither can an orphan.
     for orphan in [false, true] {
         let yan: Request = Box::new(move |world| {
             let spec = TokenSpec::plain(world.next_token_hash(), principal("yan"), vec![policy("of-ana")], 60_000);
@@ -246,13 +254,7 @@ fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
         });
         let outcome = world.clone().when("ana", yan).when("zoe", plan(&[("app/db", "app/db")]));
         let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
-        let approved = format!("promotion.approve production promotion v{id} done");
-        let world = outcome.when("yan", approve(id)).then_records([approved.as_str(), "alert.raise - yan done"]).world;
-        let alert = world.state.guard().outbox.alerts().next_back().unwrap().text.clone();
-        assert!(
-            alert.ends_with("yan approved it, and ana created the tokens of both: check that they are two different people"),
-            "{alert}"
-        );
+        outcome.when("yan", approve(id)).then_fails_with("needs a person's own login");
     }
 }
 
@@ -429,12 +431,13 @@ pub(super) fn plan_with_difference(kind: DifferenceKind) -> Request {
 }
 
 #[test]
-fn a_plan_reveals_the_target_value_only_with_read_permission_and_is_recorded_as_a_read() {
+fn a_plan_reveals_the_target_value_only_with_read_permission_and_is_recorded_as_a_comparison() {
     let difference_of = |world: &World| world.state.guard().promotions.plans().next_back().unwrap().items[0].difference.clone();
     let outcome = world().when("ana", plan_with_difference(DifferenceKind::Changed));
     let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
     let planned = format!("promotion.plan production promotion v{id} done");
-    let outcome = outcome.then_records([&planned, &planned, "secret.read production app/db v1 done"]).by("ana");
+    let notified = format!("alert.raise - promote {id} done");
+    let outcome = outcome.then_records([&planned, &planned, "secret.compare production app/db v1 done", &notified]).by("ana");
     assert_eq!(
         difference_of(&outcome.world),
         Difference { kind: DifferenceKind::Changed, from_bytes: 7, ..Difference::default() }
@@ -606,7 +609,7 @@ fn environment_settings_need_governance_permission_and_are_validated() {
         .when("root", require_approvals(9))
         .then_refuses("a promotion can require 0 to 8 approvals")
         .when("ana", require_approvals(0))
-        .then_denies("ana may not governance production in the system: no rule allows it")
+        .then_denies("ana may not see or change rules for values and settings of environments (production): no rule allows it")
         .when(
             "root",
             guard(GuardCommand::SetEnvironment { environment: environment("production"), change: EnvironmentChange::default() }),

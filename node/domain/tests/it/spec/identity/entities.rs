@@ -178,7 +178,8 @@ fn a_disabled_entity_can_neither_log_in_nor_use_its_tokens() {
 
 #[test]
 fn issued_credentials_become_invalid_when_their_entity_is_disabled() {
-    let world = with_ana().and(done(puts(1, entity(&["writers"])))).and(done(ssh::put_otp_role())).and(leases::with_role(None));
+    let world = with_ana().and(done(put_policy("writers", vec![rule("update", "*"), rule("update", "ssh/*")])));
+    let world = world.and(done(puts(1, entity(&["writers"])))).and(done(ssh::put_otp_role())).and(leases::with_role(None));
     let world = world.when("ana", ssh::create_password()).then_is_done();
     let world = world.when("ana", leases::ask(leases::create())).then_is_done();
     let lease = world.state.areas().leases.all().next().unwrap().name.clone();
@@ -267,7 +268,7 @@ fn the_manager_of_one_entity_cannot_attach_the_login_of_another_to_it() {
 #[test]
 fn a_deny_on_an_entity_name_also_applies_to_lookups_by_id_or_other_case() {
     let world = with_ana().and(granted("eve", "identities", "entity/*")).and(denied("eve", "identities", "entity/ana"));
-    let expected = "eve may not identities entity/ana in the system: policy of-eve denies entity/ana";
+    let expected = "eve may not see or change users, machines and other logins (entity/ana): policy of-eve denies entity/ana";
     for entity_name in ["entity/", "entity/ANA"] {
         world.clone().when("eve", read_entry(Operation::EntityRead, entity_name, Some(ANA))).then_denies(expected);
     }

@@ -379,7 +379,11 @@ fn a_jwt_login_requires_the_issuer_version_that_verified_it() {
     let verified = outcome.world.state.identity().issuer(&identity_name("github")).unwrap().version;
     let world = outcome.world.and(done(put_issuer("another")));
     let outcome = world.when("nobody", jwt(Some(verified), 30_000));
-    assert!(matches!(outcome.rejection(), Rejection::Conflict { .. }), "the JWT was verified against an outdated issuer");
+    assert_eq!(
+        outcome.rejection().kind(),
+        node_domain::RejectionKind::Conflict,
+        "the JWT was verified against an outdated issuer"
+    );
     let world = not_logged_in(outcome.when("nobody", jwt(None, 0)));
     let world = world.and(done(identity_request(IdentityCommand::DeleteIssuer { name: identity_name("github") })));
     let world = world.when("jwt", lookup_self()).then_is_not_authenticated().world;
@@ -404,7 +408,11 @@ fn the_reason_for_rejecting_a_jwt_is_recorded_but_not_returned_to_the_caller() {
         world = outcome.world;
     }
     let outcome = world.when("nobody", refused_jwt_login(version - 1, LoginFailure::Claims));
-    assert!(matches!(outcome.rejection(), Rejection::Conflict { .. }), "the issuer has changed, so the API must verify again");
+    assert_eq!(
+        outcome.rejection().kind(),
+        node_domain::RejectionKind::Conflict,
+        "the issuer has changed, so the API must verify again"
+    );
 }
 
 fn update(update: RoleUpdate) -> Request {

@@ -18,7 +18,7 @@ const SETTINGS: &str = "logins-elsewhere/jwt";
 /// The default issuer URL, which most Kubernetes clusters share.
 const URL: &str = "https://kubernetes.default.svc.cluster.local";
 
-const WRONG_KEYS_DENIAL: &str = "eve may not identities entity/ in the system: no rule allows it; users of eve have aliases at an auth mount, and these \
+const WRONG_KEYS_DENIAL: &str = "eve may not see or change users, machines and other logins (entity/): no rule allows it; users of eve have aliases at an auth mount, and these \
      keys are not that mount's keys";
 
 /// The accessor of the mount `jwt`.
@@ -146,7 +146,8 @@ fn a_new_auth_mount_cannot_shadow_the_mount_of_existing_issuers_or_user_names() 
     ];
     let facts = [done(create_environment(VAULT))].into_iter().chain(user_ana()).chain(entries).chain(permissions);
     let world = facts.fold(given([]), World::and);
-    let enable = |at, kind| crate::spec::vault_settings::set_custom_metadata(at, [("type", kind)]);
+    let enable =
+        |at, kind| crate::spec::login_settings::by_route(crate::spec::vault_settings::set_custom_metadata(at, [("type", kind)]));
     for (at, kind, fact) in [
         ("logins/production/kubernetes", "kubernetes", issuer("web", "{}")),
         ("logins/ana", "userpass", create_user("ana.smith", login_grants(&["readers"]))),

@@ -101,12 +101,12 @@ fn creating_a_token_with_an_alias_requires_permission_for_that_name() {
     let world = given([granted("eve", "tokens", "job")]).and(done(puts(1, entity(&[]))));
     let world = world.and(done(puts(4, login_at("token_1", EntityId([1; 16]), "ci-1", &["token/ci-1"]))));
     let world =
-        world.when("eve", job("job", "ci-1")).then_denies("eve may not tokens ci-1 in the system: no rule allows it").world;
+        world.when("eve", job("job", "ci-1")).then_denies("eve may not see or change tokens (ci-1): no rule allows it").world;
     // A token of that entity can create others.
     let outcome =
         world.when("root", job("build", "ci-1")).when("build", job("job", "ci-1")).then_records(["token.create - job done"]);
     let outcome = outcome.when("build", job("job", "ci-2"));
-    let outcome = outcome.then_denies("build may not tokens ci-2 in the system: no rule allows it");
+    let outcome = outcome.then_denies("build may not see or change tokens (ci-2): no rule allows it");
     outcome.and(granted("eve", "tokens", "ci-*")).when("eve", job("job", "ci-2")).then_is_done();
 }
 

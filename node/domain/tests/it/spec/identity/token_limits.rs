@@ -205,7 +205,7 @@ fn an_environment_bound_token_cannot_create_tokens() {
     given([])
         .when("root", bound)
         .when("ana", create_token("bob", &["root"]))
-        .then_denies("ana may not tokens bob in the system: the token is valid in staging only");
+        .then_denies("ana may not see or change tokens (bob): the token is valid in staging only");
 }
 
 #[test]

@@ -230,7 +230,10 @@ fn users_change_their_own_password_by_proving_the_current_one() {
     assert!(outcome.rejection().is_denial(), "another user cannot change the password");
     let outcome = outcome.when("ana", change(false));
     assert!(outcome.rejection().is_denial(), "the current password is required");
-    let world = outcome.when("ana", change(true)).then_records(["user.password - ana done"]).then_is_done();
+    let world = outcome
+        .when("ana", change(true))
+        .then_records(["user.password - ana done", "user.credentials - ana done"])
+        .then_is_done();
     assert_eq!(world.state.identity().user(&identity_name("ana")).unwrap().password, Some(password_hash(2)));
     let world = world.when("ana", lookup_self()).then_is_not_authenticated().world;
     world.when("root", change(false)).then_is_done();

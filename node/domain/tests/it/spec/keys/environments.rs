@@ -69,11 +69,11 @@ fn unsealing_restores_access() {
 fn sealing_and_unsealing_need_the_capability_keys() {
     given([granted("ana", "read list create update", "*"), granted("eve", "keys", "production")])
         .when("ana", seal(HOME))
-        .then_denies("ana may not keys production in the system: no rule allows it")
+        .then_denies("ana may not see or change keys (production): no rule allows it")
         .when("eve", seal(HOME))
         .by("eve")
         .when("ana", unseal(HOME))
-        .then_denies("ana may not keys production in the system: no rule allows it")
+        .then_denies("ana may not see or change keys (production): no rule allows it")
         .when("eve", unseal(HOME))
         .by("eve");
 }

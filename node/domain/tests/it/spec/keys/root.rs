@@ -96,7 +96,7 @@ fn rekeying_needs_the_root_policy_as_well_as_the_capability() {
     given([granted("ana", "keys", "*")])
         .when("ana", rekey())
         .then_denies(
-            "ana may not keys seal in the system: this gives access to everything, so only a holder of the policy root may do it",
+            "ana may not see or change keys (seal): this gives access to everything, so only a holder of the policy root may do it",
         )
         .when("root", rekey())
         .then_records(["seal.rekey - seal done"])
@@ -104,7 +104,7 @@ fn rekeying_needs_the_root_policy_as_well_as_the_capability() {
         .then_is_not_authenticated();
     given([granted("ana", "tokens", "*")])
         .when("ana", rekey())
-        .then_denies("ana may not keys seal in the system: no rule allows it");
+        .then_denies("ana may not see or change keys (seal): no rule allows it");
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn sealing_and_unsealing_a_node_are_recorded() {
         .by("holdfast");
     given([granted("ana", "keys", "node-1")])
         .when("ana", ask(KeysCommand::SealNode { node: 2 }))
-        .then_denies("ana may not keys node-2 in the system: no rule allows it");
+        .then_denies("ana may not see or change keys (node-2): no rule allows it");
 }
 
 #[test]
@@ -155,6 +155,8 @@ fn the_seal_holder_can_create_a_root_token_after_the_first_is_revoked() {
         .then_records([
             &format!("seal.root - {accessor} done"),
             "token.create - root done",
+            "break-glass.root - break-glass:11 done",
+            "break-glass.activate - break-glass:11 done",
             &format!("alert.raise - root token {accessor} done"),
         ])
         .by("holdfast")

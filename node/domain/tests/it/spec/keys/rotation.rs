@@ -40,7 +40,7 @@ fn the_journal_keeps_the_digest_of_a_wrapped_key_and_not_the_key() {
 fn rotating_needs_the_capability_on_the_name_of_the_environment() {
     given([granted("ana", "keys", "staging")])
         .when("ana", rotate(HOME, 2))
-        .then_denies("ana may not keys production in the system: no rule allows it")
+        .then_denies("ana may not see or change keys (production): no rule allows it")
         .then_records(["key.rotate production - denied"])
         .when("ana", rotate("staging", 2))
         .then_records(["key.rotate staging - v2 done", "alert.raise - the key of staging v2 done"]);
@@ -182,7 +182,7 @@ fn the_system_has_a_key_of_its_own() {
     assert_eq!(outcome.world.state.keys().system().map(|(version, _)| version).collect::<Vec<_>>(), [1, 2]);
     given([granted("ana", "keys", "production")])
         .when("ana", rotate(1))
-        .then_denies("ana may not keys system in the system: no rule allows it");
+        .then_denies("ana may not see or change keys (system): no rule allows it");
 }
 
 #[test]

@@ -58,7 +58,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixt
 fn people() -> Fact {
     Box::new(move |world| {
         let all = rule("read list create update delete governance identities tokens policies", "*");
-        world.establish_all([put_policy("admin", vec![all]), put("app/db")]);
+        world.establish_all([put_policy("admin", vec![all, rule("update governance", "ssh/*")]), put("app/db")]);
         for who in ["ana", "ben"] {
             world.establish_all([create_user(who, &["admin"])]);
             logged_in(who)(world);

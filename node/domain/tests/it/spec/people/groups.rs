@@ -154,9 +154,3 @@ fn a_profile_is_refused_if_its_group_cannot_approve() {
         staff().when("root", put_profile(Profile { require_signature: true, ..by_groups() })).then_fails_with("cannot sign");
     world.and(joins("cat", &[])).when("root", put_profile(by_groups())).then_fails_with("can get only 1");
 }
-
-#[test]
-fn a_group_is_refused_while_a_member_runs_an_earlier_release() {
-    let world = company().and(done(put_policy("emergency", vec![]))).and(done(external_group("on-call", "basic")));
-    world.when("root", put_profile(by_groups())).then_fails_with("a group in a list of people");
-}

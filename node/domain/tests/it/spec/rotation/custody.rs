@@ -190,7 +190,7 @@ fn a_target_confirms_only_the_versions_that_were_replaced_there() {
     let world = world.and(connected(of(KEY), DAILY)).and(rotated_in_target()).and(rotated_in_target());
     assert_eq!(confirmed(&world), Some(2..4));
     assert_eq!(confirmed(&world.and(done(put(KEY))).and(rotated_in_target())), Some(5..6));
-    let older_cluster = given([added(KEY, 1), connected(of(KEY), DAILY), rotated_in_target()]);
+    let older_cluster = given_at(8, [added(KEY, 1), connected(of(KEY), DAILY), rotated_in_target()]);
     assert_eq!(confirmed(&older_cluster), None);
 }
 

@@ -106,11 +106,11 @@ fn an_emergency_cannot_be_approved_twice_with_a_token_created_under_another_name
     let id = newest(&asked.world);
     let mut world = asked.when("bob", approve(id)).then_is_done();
     world.token_for("bob", "zoe", vec![policy("of-bob")], 0);
-    world.when("zoe", approve(id)).then_refuses(&format!("approval of emergency {id} by zoe exists already"));
+    world.when("zoe", approve(id)).then_fails_with("needs a person's own login");
 }
 
 #[test]
-fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert() {
+fn one_person_cannot_ask_for_and_approve_an_emergency_with_two_tokens() {
     let mut world =
         given([done(require_approvals(1)), added("db/a", 1), daily("db/a"), granted("ana", "tokens update approve", "*")]);
     for who in ["zoe", "yan"] {
@@ -118,12 +118,7 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
     }
     let asked = world.when("zoe", emergency("db/a"));
     let id = newest(&asked.world);
-    let world = asked.when("yan", approve(id)).then_versions([1]).world;
-    let expected = format!(
-        "zoe asked for emergency {id} in production, yan approved it, and ana created the tokens of both: check that they are \
-         two different people"
-    );
-    assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == expected));
+    asked.when("yan", approve(id)).then_fails_with("needs a person's own login");
 }
 
 #[test]

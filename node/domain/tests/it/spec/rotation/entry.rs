@@ -13,7 +13,7 @@ pub(crate) fn of_user(at: &str, user: &str) -> RotationCommand {
 fn choosing_the_user_to_rotate_requires_read_access_to_the_admin_secret() {
     let world = given([added("db/admin", 1), added("eve/x", 1), granted("eve", "governance read update", "eve/*")]);
     // She gets the same denial whether or not the connection exists.
-    let denied = "eve may not governance orders-db in production: no rule allows it";
+    let denied = "eve may not see or change rules for values and settings of environments (orders-db): no rule allows it";
     let asked = world.when("eve", ask(of_user("eve/x", "billing"))).then_denies(denied);
     let world = asked.and(done(ask(put_connection(Some("db/admin")))));
     let asked = world.when("eve", ask(of_user("eve/x", "billing"))).then_denies(denied);
@@ -27,7 +27,7 @@ fn governance_of_a_connection_does_not_extend_to_a_secret_of_the_same_name() {
     let world = given([added("orders-db", 1), granted("ana", "governance", "~databases/config/*")]);
     let world = world.when("ana", ask(put_connection(None))).then_is_done();
     let asked = world.when("ana", ask(put_schedule(schedule(of("orders-db"), When::Never))));
-    asked.then_denies("ana may not governance orders-db in production: no rule allows it");
+    asked.then_denies("ana may not see or change rules for values and settings of environments (orders-db): no rule allows it");
 }
 
 #[test]
@@ -37,7 +37,7 @@ fn a_deny_rule_applies_to_a_connection_by_name_or_by_path() {
     for (allowed, denied_pattern) in [(name, path), (path, name)] {
         let world = given([granted("ana", "governance", allowed), denied("ana", "governance", denied_pattern)]);
         let asked = world.when("ana", ask(put_connection(None)));
-        asked.then_denies(&format!("ana may not governance orders-db in production: policy of-ana denies {denied_pattern}"));
+        asked.then_denies(&format!("ana may not see or change rules for values and settings of environments (orders-db): policy of-ana denies {denied_pattern}"));
     }
 }
 
@@ -111,7 +111,7 @@ fn saving_an_unchecked_connection_is_audited_as_a_read_of_its_admin_secret() {
     let asked = world.clone().when("eve", unchecked());
     asked.then_records(["secret.read production db/admin v1 done", "connection.put production orders-db v1 done"]).then_is_done();
     let refused = world.and(done(delete("db/admin"))).when("eve", unchecked());
-    assert!(matches!(refused.rejection(), node_domain::Rejection::NotReadable { .. }), "{}", refused.rejection());
+    assert_eq!(refused.rejection().kind(), node_domain::RejectionKind::NotReadable, "{}", refused.rejection());
 }
 
 #[test]
