@@ -63,7 +63,7 @@ fn an_endless_line_of_literals_does_not_hide_the_secret_at_its_end() {
 fn the_scanner_cannot_contact_a_provider() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR"));
     let manifest: toml::Table = std::fs::read_to_string(root.join("Cargo.toml")).unwrap().parse().unwrap();
-    let offline = "blake3 crc32fast flate2 memchr regex-automata regex-syntax serde serde_json tar toml zip";
+    let offline = "blake3 crc32fast flate2 memchr proto-text regex-automata regex-syntax serde serde_json tar toml zip";
     assert!(manifest["dependencies"].as_table().unwrap().keys().all(|name| offline.split(' ').any(|known| known == name)));
     for file in std::fs::read_dir(root.join("src")).unwrap().map(|entry| entry.unwrap().path()) {
         let source = std::fs::read_to_string(&file).unwrap();

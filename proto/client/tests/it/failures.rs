@@ -130,7 +130,8 @@ fn loopback_and_every_common_form_of_no_proxy_bypass_the_proxy() {
 
 #[test]
 fn overload_is_retried_and_a_limit_on_failed_logins_is_not() {
-    let busy = Status::resource_exhausted("this node is checking too many passwords at once: try again in 1000 ms");
+    let mut busy = Status::resource_exhausted("this node is checking too many passwords at once: try again in 1000 ms");
+    busy.metadata_mut().insert("holdfast-code", "password-overload".parse().unwrap());
     assert!(may_help(&busy) && !leaves_outcome_unknown(&busy));
     assert!(!may_help(&Status::resource_exhausted("no valid token or login was given, and too many such requests")));
 }
