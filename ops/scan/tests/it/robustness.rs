@@ -65,7 +65,12 @@ fn the_scanner_cannot_contact_a_provider() {
     let manifest: toml::Table = std::fs::read_to_string(root.join("Cargo.toml")).unwrap().parse().unwrap();
     let offline = "blake3 crc32fast flate2 memchr proto-text regex-automata regex-syntax serde serde_json tar toml zip";
     assert!(manifest["dependencies"].as_table().unwrap().keys().all(|name| offline.split(' ').any(|known| known == name)));
-    for file in std::fs::read_dir(root.join("src")).unwrap().map(|entry| entry.unwrap().path()) {
+    let mut paths = vec![root.join("src")];
+    while let Some(file) = paths.pop() {
+        if file.is_dir() {
+            paths.extend(std::fs::read_dir(&file).unwrap().map(|entry| entry.unwrap().path()));
+            continue;
+        }
         let source = std::fs::read_to_string(&file).unwrap();
         assert!(
             !source.contains("net::")
