@@ -395,7 +395,7 @@ fn enrolling_a_second_factor_requires_the_policies_of_the_user() {
     given(user_ursula())
         .and(granted("helpdesk", "identities", "*"))
         .when("helpdesk", enrol())
-        .then_denies("helpdesk may not grant policy shared in the system: only the holder of a policy may grant it")
+        .then_denies_because("helpdesk may not grant policy shared in the system: only the holder of a policy may grant it")
         .when("root", enrol())
         .then_is_done();
 }

@@ -80,7 +80,10 @@ fn build_full_world() -> World {
     let holders = HOLDERS.iter().filter(|(who, _)| !["nobody", "root"].contains(who));
     holders.fold(world, |mut world, (who, rules)| {
         for (place, words) in *rules {
-            world.rule(who, *place, words, "*", false);
+            // A rule for secrets does not apply to certificate authorities.
+            for pattern in ["*", "pki/*", "ssh/*"] {
+                world.rule(who, *place, words, pattern, false);
+            }
         }
         let own = format!("of-{who}");
         let policies = [Some("shared"), (!rules.is_empty()).then_some(own.as_str())];

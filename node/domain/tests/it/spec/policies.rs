@@ -110,13 +110,13 @@ fn listing_policies_is_recorded() {
 fn only_root_can_change_a_policy_that_it_holds() {
     given([granted("ana", "policies read", "*"), done(put_policy("other", vec![]))])
         .when("ana", put_policy("of-ana", vec![rule("read create update", "*")]))
-        .then_denies(
+        .then_denies_because(
             "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the \
              policy root",
         )
         .then_records(["policy.put - of-ana denied"])
         .when("ana", delete_policy("of-ana"))
-        .then_denies(
+        .then_denies_because(
             "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the \
              policy root",
         )
@@ -136,7 +136,7 @@ fn a_policy_held_through_a_role_is_held() {
         holds_roles("ana", &["of-ana"], &["dba"]),
     ])
     .when("ana", put_policy("db", vec![rule("destroy", "*")]))
-    .then_denies(
+    .then_denies_because(
         "ana may not write policy db in the system: you cannot change a policy that you hold, unless you hold the policy root",
     )
     .when("ana", read_policy("db"))

@@ -209,7 +209,7 @@ fn managing_policies_and_tokens_does_not_allow_privilege_escalation() {
         .when("eve2", put_role("clerk", &["everything"]))
         .then_denies(&format!("eve2 may not write role clerk in the system: {why}"))
         .when("eve2", put_policy("filing", vec![rule("read", "*")]))
-        .then_denies(&format!("eve2 may not write policy filing in the system: {why}"))
+        .then_denies_because(&format!("eve2 may not write policy filing in the system: {why}"))
         .when("eve2", delete_role("clerk"))
         .then_denies(&format!("eve2 may not write role clerk in the system: {why}"))
         .world;

@@ -72,7 +72,7 @@ fn permission_on_token_create_allows_tokens_only_in_the_callers_own_name() {
 fn a_caller_cannot_grant_a_policy_they_do_not_hold() {
     given([granted("ana", "tokens", "*"), granted("bob", "read", "*")])
         .when("ana", create_token("carol", &["of-bob"]))
-        .then_denies("ana may not grant policy of-bob in the system: only the holder of a policy may grant it")
+        .then_denies_because("ana may not grant policy of-bob in the system: only the holder of a policy may grant it")
         .then_records(["token.create - carol denied"])
         .when("ana", create_token("carol", &["of-ana", "root"]))
         .then_denies("ana may not grant policy root in the system: only the holder of a policy may grant it")

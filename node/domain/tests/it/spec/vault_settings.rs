@@ -100,9 +100,9 @@ fn writing_a_setting_that_grants_a_policy_requires_holding_that_policy() {
     let roles = ["roles-elsewhere/cert/web", "logins-elsewhere/cert", "roles-elsewhere/jwt/api", "logins-elsewhere/jwt"];
     for path in roles.into_iter().chain(["approles/ci", "role-ids/of-ci", "users/zed"]) {
         let expected = "ana may not write policy payments in the system: only the holder of a policy may grant it";
-        world = world.when("ana", put_in(VAULT, path)).then_denies(expected).world;
+        world = world.when("ana", put_in(VAULT, path)).then_denies_because(expected).world;
     }
-    world.when("ana", put_in(VAULT, "roles-elsewhere/cert/new")).then_is_done();
+    world.when("ana", by_route(put_in(VAULT, "roles-elsewhere/cert/new"))).then_is_done();
 }
 
 #[test]

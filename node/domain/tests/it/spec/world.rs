@@ -398,6 +398,16 @@ impl Asked {
         self
     }
 
+    /// Like [`Self::then_denies`], for a message that may continue with a sentence of advice.
+    #[track_caller]
+    pub(crate) fn then_denies_because(self, expected: &str) -> Asked {
+        let rejection = self.rejection();
+        assert!(rejection.is_denial(), "refused instead: {rejection}");
+        let message = self.recorded_reason();
+        assert!(message == expected || message.starts_with(&format!("{expected}. ")), "{message}");
+        self
+    }
+
     /// Asserts that the request is denied because it has no valid token.
     #[track_caller]
     pub(crate) fn then_is_not_authenticated(self) -> Asked {

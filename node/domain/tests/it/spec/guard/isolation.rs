@@ -40,12 +40,11 @@ fn a_violation_suggests_the_secret_in_the_callers_environment_and_never_reveals_
 #[test]
 fn every_kind_of_request_to_an_isolated_environment_is_a_violation() {
     type Case = fn() -> Request;
-    let cases: [Case; 16] = [
+    let cases: [Case; 15] = [
         || read("db/password"),
         || put("db/password"),
         || patch("db/password"),
         || set_metadata("db/password", described("x")),
-        || list("db/"),
         || search(""),
         || watch("db/"),
         || history("db/password"),
@@ -62,6 +61,9 @@ fn every_kind_of_request_to_an_isolated_environment_is_a_violation() {
         let outcome = attempt_violation("read list create update delete destroy metadata", request());
         assert_eq!(alerts(&outcome.world), [format!("violation critical {AT_STAGING} ×1")]);
     }
+    // A listing reveals no value.
+    let outcome = attempt_violation("read list create update delete destroy metadata", list("db/"));
+    assert_eq!(alerts(&outcome.world), [format!("violation warning {AT_STAGING} ×1")]);
 }
 
 #[test]

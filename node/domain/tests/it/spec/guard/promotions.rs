@@ -96,9 +96,9 @@ fn an_approved_plan_writes_all_versions_atomically_and_the_journal_records_both_
         .when("ana", apply(id))
         .then_versions([2, 1])
         .then_records([
-            "secret.read staging app/db v2 done",
+            "secret.compare staging app/db v2 done",
             "promotion.apply production app/db v2 done",
-            "secret.read staging app/key v1 done",
+            "secret.compare staging app/key v1 done",
             "promotion.apply production app/key v1 done",
             &format!("promotion.apply production promotion v{id} done"),
             &format!("alert.raise - promotion {id} to production done"),
@@ -235,7 +235,7 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
     });
     let outcome = world.when("nobody", log_in).when("ana", plan(&[("app/db", "app/db")]));
     let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
-    outcome.when("zed", approve(id)).then_denies(&format!(
+    outcome.when("zed", approve(id)).then_denies_because(&format!(
         "zed may not approve promotion {id} in production: ana requested it and also created the user or token of zed, so both count as one \
          person. Ask an approver whose login ana did not create"
     ));
@@ -381,7 +381,7 @@ fn promote_permission_does_not_grant_read_permission() {
     let (world, _) = planned();
     world
         .when("ana", read("app/db"))
-        .then_denies("ana may not read app/db in production: no rule allows it")
+        .then_denies_because("ana may not read app/db in production: no rule allows it")
         .when("bob", read("app/db"))
         .then_denies("bob may not read app/db in production: no rule allows it");
 }
@@ -397,7 +397,7 @@ fn promoting_a_value_requires_read_permission_on_its_source() {
         let to = environment("staging");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     });
-    let outcome = world().when("ana", down).then_denies("ana may not read app/db in production: no rule allows it");
+    let outcome = world().when("ana", down).then_denies_because("ana may not read app/db in production: no rule allows it");
     let outcome = outcome.then_records(["promotion.plan production app/db denied"]);
     outcome.when("ana", plan(&[("app/db", "app/db")])).then_is_done();
 }

@@ -90,17 +90,17 @@ fn a_user_cannot_write_a_policy_that_a_directory_group_may_grant_them() {
     let expected = |name: &str, why: &str| format!("boss may not write policy {name} in the system: {why}");
     let unknown =
         "one of your LDAP groups may grant it to you: log in through LDAP again, or ask another administrator to change it";
-    let world = world.when("boss", widens("admin")).then_denies(&expected("admin", unknown)).world;
+    let world = world.when("boss", widens("admin")).then_denies_because(&expected("admin", unknown)).world;
     // Logging in through LDAP records which groups she is in.
     let named = &["ldap.groups.ops", "ldap.groups.admin"];
     let world = world.when("nobody", ldap_login("ldap.people", "ana", named)).then_is_done();
     let held =
         "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
-    let world = world.when("boss", widens("ops")).then_denies(&expected("ops", held)).world;
+    let world = world.when("boss", widens("ops")).then_denies_because(&expected("ops", held)).world;
     let world = world.when("boss", widens("admin")).then_versions([2]).world;
     // She may be a member of this group, which had no role when she logged in.
     let world = world.and(role("ldap.groups.dev", "ldap", Some((GROUPS, "dev")), "admin"));
-    world.when("boss", widens("admin")).then_denies(&expected("admin", unknown));
+    world.when("boss", widens("admin")).then_denies_because(&expected("admin", unknown));
 }
 
 #[test]

@@ -197,7 +197,7 @@ fn issued_credentials_become_invalid_when_their_entity_is_disabled() {
 fn a_caller_cannot_give_an_entity_a_policy_they_do_not_hold() {
     let world = with_ana().and(granted("ida", "identities", "*"));
     let refused = "ida may not grant policy writers in the system: only the holder of a policy may grant it";
-    let world = world.when("ida", puts(1, entity(&["writers"]))).then_denies(refused).world;
+    let world = world.when("ida", puts(1, entity(&["writers"]))).then_denies_because(refused).world;
     let world = world.when("root", puts(1, entity(&["writers"]))).then_is_done();
     // Nor can she set the password of a user with more permissions.
     let change = IdentityCommand::SetPassword(node_domain::identity::PasswordChange {
@@ -207,7 +207,7 @@ fn a_caller_cannot_give_an_entity_a_policy_they_do_not_hold() {
     });
     let world = world
         .when("ida", identity_request(change))
-        .then_denies("ida may not grant policy readers in the system: only the holder of a policy may grant it");
+        .then_denies_because("ida may not grant policy readers in the system: only the holder of a policy may grant it");
     let world = world.when("root", puts(1, entity(&["root"]))).then_refuses("policies cannot contain root").world;
     world.when("nobody", puts(1, entity(&[]))).then_is_not_authenticated();
 }
@@ -227,7 +227,7 @@ fn configuring_external_logins_requires_the_policies_of_the_entities_they_can_re
     let world = world.when("ida", put_cert_role(&["readers"])).then_is_done();
     for mount in ["cert_1", "jwt_1", "kubernetes_1", "oidc_1"] {
         let outcome = world.clone().and(done(puts(5, login_at(mount, ANA, "ana", &[])))).when("ida", put_cert_role(&["readers"]));
-        outcome.then_denies("ida may not grant policy writers in the system: only the holder of a policy may grant it");
+        outcome.then_denies_because("ida may not grant policy writers in the system: only the holder of a policy may grant it");
     }
 }
 
@@ -285,7 +285,7 @@ fn a_user_cannot_remove_a_denial_that_comes_from_their_group() {
     let refused = "ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
     let aside = puts(4, login("aside", &[]));
-    let world = world.when("ana", drops(Operation::GroupDelete, 2)).then_denies(refused).world;
+    let world = world.when("ana", drops(Operation::GroupDelete, 2)).then_denies_because(refused).world;
     let world = world.when("ana", ops(&[])).then_denies(refused).when("ana", aside).then_denies(refused).world;
     // Another caller removes the denial. She may then leave a group that only allows.
     let world = world.and(done(puts(2, group("ops", &["keepers"], &[ANA], &[]))));

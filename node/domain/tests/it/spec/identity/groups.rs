@@ -180,7 +180,7 @@ fn a_caller_cannot_grant_a_policy_they_do_not_hold_through_a_group_alias_or_issu
         named("boss", Action::Merge(vec!["ida".into()])),
         issuer("idp", Some("nickname")),
     ] {
-        world.clone().when("ida", request).then_denies(NOT_A_HOLDER);
+        world.clone().when("ida", request).then_denies_because(NOT_A_HOLDER);
     }
 }
 
@@ -190,7 +190,7 @@ fn a_member_cannot_escape_the_deny_rule_of_an_external_group_by_changing_its_ali
     let refused = "jwt/idp/ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the \
          policy root";
     let world = world.when("ana", put_external_group("temps", &["keepers", "no-a"], "nobody")).then_denies(refused).world;
-    world.when("ana", named("temps", Action::DeleteGroup)).then_denies(refused);
+    world.when("ana", named("temps", Action::DeleteGroup)).then_denies_because(refused);
 }
 
 #[test]

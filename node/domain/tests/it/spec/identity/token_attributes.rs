@@ -84,7 +84,7 @@ fn a_token_with_an_alias_has_the_policies_of_its_entity() {
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &[holder().as_str()]);
     let world = world.when("root", puts(4, alias)).then_is_done();
     let expected = "other may not grant policy of-ops in the system: only the holder of a policy may grant it";
-    let world = world.when("other", job()).then_denies(expected).world;
+    let world = world.when("other", job()).then_denies_because(expected).world;
     let world = world.when("root", job()).then_is_done();
     let token = world.state.token_by_accessor(&world.accessor("job")).unwrap();
     assert_eq!(world.state.policies_by_entity(token), [policy("of-ops")]);
@@ -124,7 +124,8 @@ fn a_token_cannot_remove_a_denial_that_comes_from_its_entity() {
     let world = world.when("root", puts(4, alias)).when("root", job()).then_is_done();
     let refused = "job may not remove policy of-night in the system: you cannot change a policy that you hold, unless you hold the \
          policy root";
-    let world = world.when("job", puts(1, entity(&[]))).then_denies(refused).when("root", puts(1, disabled())).then_is_done();
+    let world =
+        world.when("job", puts(1, entity(&[]))).then_denies_because(refused).when("root", puts(1, disabled())).then_is_done();
     world.when("root", job()).then_refuses("entity from given entity alias is disabled");
 }
 

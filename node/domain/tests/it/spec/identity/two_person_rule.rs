@@ -34,7 +34,7 @@ fn denied(who: &str, world: World, named: &str) {
 
 fn assert_denied_because(who: &str, world: World, named: &str, why: &str) {
     let expected = format!("{named} may not write policy ops in the system: {why}");
-    world.when(who.to_owned().leak(), widen_ops_policy()).then_denies(&expected);
+    world.when(who.to_owned().leak(), widen_ops_policy()).then_denies_because(&expected);
 }
 
 /// `creator` has created the user `name`, who may write policies and has logged in.

@@ -58,7 +58,10 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixt
 fn people() -> Fact {
     Box::new(move |world| {
         let all = rule("read list create update delete governance identities tokens policies", "*");
-        world.establish_all([put_policy("admin", vec![all, rule("update governance", "ssh/*")]), put("app/db")]);
+        world.establish_all([
+            put_policy("admin", vec![all, rule("update delete governance", "ssh/*"), rule("update delete governance", "pki/*")]),
+            put("app/db"),
+        ]);
         for who in ["ana", "ben"] {
             world.establish_all([create_user(who, &["admin"])]);
             logged_in(who)(world);
