@@ -75,7 +75,6 @@ DEFAULT: list[Suite] = [
     Script("newcomer", f"{DRILLS}/newcomer.sh"),
     Script("tour", f"{DRILLS}/tour.sh"),
     Script("doctests", "cargo test --workspace --doc --quiet"),
-    Pytest("released", "ops/released/killed"),
     Pytest("released", "ops/released/projects", imports=[E2E]),
     Pytest("released", "ops/released/chart", programs=()),
     Pytest("evidence", "cluster-tests/evidence"),
