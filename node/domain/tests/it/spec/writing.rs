@@ -1,7 +1,6 @@
 //! Put, patch, rollback and metadata: when a version is created, and how long it is valid.
 
 use super::*;
-use node_domain::Rejection;
 use node_domain::command::Expectation;
 use node_domain::limits;
 use node_domain::secret::{MetadataPatch, SecretType};
