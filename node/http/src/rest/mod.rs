@@ -29,7 +29,7 @@ use endpoints::{Body, OPERATIONS, Operation};
 use node_core::status::OUTCOME;
 use node_services::request::json_limits::JsonLimits;
 use prost_reflect::{DynamicMessage, ReflectMessage, Value};
-use proto_text::decode;
+use proto_text::{decode, has_bom};
 use std::collections::BTreeSet;
 use std::sync::LazyLock;
 use stream::Framing;
@@ -175,6 +175,12 @@ async fn read_json_text(headers: &HeaderMap, body: axum::body::Body) -> Result<S
         return Err(HttpError { status, code: StatusCode::UNSUPPORTED_MEDIA_TYPE });
     }
     let bytes: Vec<u8> = body::read(body).await?.into();
+    // Nearly every body is plain UTF-8, and a large one must not be copied. PowerShell and Notepad write a byte order mark.
+    let plain = if has_bom(&bytes) { Err(bytes) } else { String::from_utf8(bytes).map_err(|error| error.into_bytes()) };
+    let bytes = match plain {
+        Ok(text) => return Ok(text),
+        Err(bytes) => bytes,
+    };
     let text = decode(&bytes).map_err(|error| HttpError::invalid(format!("the body is not valid JSON: {error}")))?;
     Ok(text.to_string())
 }
