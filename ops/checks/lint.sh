@@ -6,8 +6,12 @@
 set -euo pipefail
 
 : "${CLIPPY_ARGS:?ops/test.sh sets it}"
-# Our own assertions and the overflow checks stay on. Those on pointers in the standard library's generic code cost a tenth of the build.
-flags=(-C debug-assertions=off -C overflow-checks=on --cfg debug_assertions -A explicit_builtin_cfgs_in_flags)
+# Debug assertions also check the pointers in all generic code of the standard library, which costs a tenth of the build and matters only
+# beside unsafe code. Other packages keep just their own assertions and the overflow checks.
+case "${CARGO_PKG_NAME:-}" in
+    node | storage | chaos | cluster-tests) flags=() ;;
+    *) flags=(-C debug-assertions=off -C overflow-checks=on --cfg debug_assertions -A explicit_builtin_cfgs_in_flags) ;;
+esac
 # Optimizing a crate in one piece takes less processor time than optimizing 16 pieces and joining them.
 # An incremental build compiles only the pieces that changed. With its default of 256, and joined, the domain takes three times as long.
 case " $* " in
