@@ -1,5 +1,5 @@
 //! Data from before the previous release is migrated by the first leader of this one. A debug build with a low feature level
-//! founds a cluster at that level, and then stands in for the old release. `ops/released` has the data of real releases.
+//! founds a cluster at that level, and then simulates the old release. `ops/released` has the data of real releases.
 
 use crate::membership::audit_subjects;
 use crate::seal::{get, put};
