@@ -38,6 +38,11 @@ class AutoApply(Case):
         readers = self.json("holdfast secret readers $APP/key")["readers"]
         self.assertNotIn(f"{self.app}-ben", [one["principal"] for one in readers])
 
+    def test_the_last_approval_applies_a_value_from_a_developer_who_may_not_write(self):
+        self.sh('holdfast --yes policy put $APP-ana --allow "development:*:list,promote,approve"')
+        applied = self.json(f"{BEN} change approve {self.propose()}")
+        self.assertEqual((applied["state"], applied["closed_by"]), ("applied", f"{self.app}-ana"))
+
     def test_the_approval_counts_although_the_requester_may_no_longer_write(self):
         number = self.propose()
         self.sh('holdfast --yes policy put $APP-ana --allow "development:$APP/*:read"')

@@ -5,6 +5,7 @@ pub(crate) mod areas;
 mod auth_mounts;
 mod bootstrap;
 mod characters;
+mod checks;
 mod comparisons;
 pub(crate) mod concurrent_edits;
 mod conditional;
@@ -94,12 +95,16 @@ pub struct Context {
     /// How the command relates to the client's request. It travels in [`Command::Attempt`].
     #[serde(skip)]
     pub attempt: Attempt,
-    /// For [`State::simulate`] only: promotions and changes of protected folders count as approved. No command can set it.
+    /// For [`State::simulate`] and the trial of a proposal: promotions and changes of protected folders count as approved. No command
+    /// can set it.
     #[serde(skip)]
     pub assumes_approval: bool,
     /// While an approved write is applied: who requested it. No command can set it.
     #[serde(skip)]
     pub requester: Option<PrincipalName>,
+    /// For the steps of a change request: `promote` is enough to put a value. No command can set it.
+    #[serde(skip)]
+    pub accepts_promote: bool,
 }
 
 impl Context {
@@ -119,6 +124,7 @@ impl Context {
             attempt: Attempt::default(),
             assumes_approval: false,
             requester: None,
+            accepts_promote: false,
         }
     }
 
@@ -207,9 +213,7 @@ pub(crate) fn decide_as(
     };
     let token = token.ok_or(Rejection::NotAuthenticated)?;
     let ctx = RequestContext { state, context, token };
-    areas::protection::check_not_suspended(&ctx, &command)?;
-    ctx.check_within_scope(&command)?;
-    areas::acl::check_command(&ctx, &command)?;
+    checks::check_command(&ctx, &command)?;
     if let Some(receipt) = state.receipts.find(&context.request) {
         return ctx.replay_receipt(receipt, &command);
     }
@@ -223,13 +227,8 @@ pub(crate) fn decide_as(
 fn decide_new(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     areas::break_glass::check_report_capacity(ctx, &command)?;
     let (mut events, reply) = dispatch(ctx, command)?;
-    areas::acl::check_effects(ctx, &events)?;
-    login_settings::check_effects(ctx, &events)?;
-    areas::break_glass::check_effects(ctx, &events)?;
-    areas::pipelines::check_effects(ctx, &events)?;
-    areas::stores::check_effects(ctx, &events)?;
+    checks::check_effects(ctx, &events)?;
     areas::changes::check_effects(ctx, &mut events)?;
-    new_names::check(ctx.state, &events)?;
     disclosure::review(ctx, &mut events)?;
     two_person::record_effects(ctx, &mut events)?;
     Ok(areas::with_revocation_alerts(ctx.state, (events, reply)))

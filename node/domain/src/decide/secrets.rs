@@ -29,7 +29,7 @@ impl RequestContext<'_> {
     ) -> DecideResult {
         let cause = if patch { Cause::Patch } else { Cause::Put };
         let permit =
-            if patch { self.permit(Capability::Update, &environment, path)? } else { self.permit_write(&environment, path)? };
+            if patch { self.permit(Capability::Update, &environment, path)? } else { self.permit_put(&environment, path)? };
         let path = permit.subject;
         if patch && !matches!(expect, Some(Expectation::Version(_))) {
             return Err(Rejection::invalid("a patch must specify the version that it is based on"));

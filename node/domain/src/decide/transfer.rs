@@ -1,7 +1,7 @@
 //! Several moves or copies in one decision, and the simulation that precedes them.
 
-use super::areas::acl;
 use super::areas::protection::ReadBudget;
+use super::checks::decide_step;
 use super::{CommandReply, Context, DecideResult, RequestContext, authenticate, check_size, decide};
 use crate::command::Command;
 use crate::ids::Stamp;
@@ -22,13 +22,10 @@ impl RequestContext<'_> {
         let mut events = Vec::new();
         state.digest = Digest::disabled();
         for command in commands {
-            let ctx = RequestContext { state: &state, context: &context, token: self.token };
-            acl::check_command(&ctx, &command)?;
-            let (decided, _) = match command {
-                Command::Copy { environment, from, to, sealed, expect } => ctx.copy(environment, from, to, sealed, expect),
-                Command::Move { environment, from, to, held } => ctx.rename(environment, from, to, held.as_deref()),
-                _ => Err(Rejection::invalid("a batch can only move or copy secrets")),
-            }?;
+            if !matches!(command, Command::Copy { .. } | Command::Move { .. }) {
+                return Err(Rejection::invalid("a batch can only move or copy secrets"));
+            }
+            let (decided, _) = decide_step(&RequestContext { state: &state, context: &context, token: self.token }, command)?;
             state.fold_events(&decided, context.stamp, &self.token.principal)?;
             context.stamp = Stamp(context.stamp.0 + decided.len() as u64);
             events.extend(decided);

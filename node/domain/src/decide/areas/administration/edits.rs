@@ -3,9 +3,8 @@
 use super::grants::ended_event;
 use super::holder::Holder;
 use crate::areas::administration::{Grantee, PolicyEdit, PolicyRemoval};
-use crate::decide::areas::pipelines;
+use crate::decide::RequestContext;
 use crate::decide::policies::check_not_root;
-use crate::decide::{RequestContext, new_names};
 use crate::event::Event;
 use crate::limits;
 use crate::policy::{PolicyView, ROOT};
@@ -23,9 +22,6 @@ pub(super) fn edit(ctx: &RequestContext<'_>, edit: &PolicyEdit) -> Result<Vec<Ev
         Some(rules) => ctx.write_policy(name, rules)?,
         None => ctx.remove_policy(name)?,
     };
-    // Run these checks now: otherwise the proposal would be accepted, and rejected only after its approval.
-    pipelines::check_effects(ctx, &events)?;
-    new_names::check(ctx.state, &events)?;
     Ok(events)
 }
 

@@ -5,6 +5,7 @@ use super::{confirmation, edits, grants};
 use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
 use crate::areas::changes::ChangeRequest;
 use crate::decide::areas::people;
+use crate::decide::checks;
 use crate::decide::two_person::next_login;
 use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
@@ -36,7 +37,8 @@ pub(in crate::decide) fn prepare_review(ctx: &RequestContext<'_>, change: &Admin
             "a delegation is for a login, and this token does not come from one: run `holdfast login`",
         ));
     }
-    effects(ctx, &change, &ctx.token.principal)?;
+    // A request that could not be applied is refused before anyone approves it.
+    checks::check_effects(ctx, &effects(ctx, &change, &ctx.token.principal)?)?;
     Ok(change)
 }
 

@@ -3,6 +3,7 @@
 //! The node that receives the approval then submits an ordinary `Apply` with the token and address from which the request was
 //! proposed. So the write passes exactly the checks of the requester's own `change apply`, its records name the requester, and the
 //! approver neither writes nor reads anything. It is a separate decision, so its failure cannot undo the approval.
+//! `promote` has the one permission that the option adds to those checks.
 //!
 //! # Rejected alternatives
 //!

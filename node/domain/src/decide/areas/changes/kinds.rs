@@ -70,9 +70,9 @@ pub(super) fn check_fresh(state: &State, change: &Change) -> Result<(), Rejectio
 /// Checks the permission to apply it once it is approved.
 pub(super) fn permit_apply(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Result<(), Rejection> {
     match &request.change {
-        Change::Secrets { environment, items } => secrets::permit(ctx, environment, items),
+        Change::Secrets { environment, .. } => secrets::permit_apply(ctx, environment, request),
         Change::Admin(change) => admin::permit_request(ctx, change),
-        Change::Rule { before, .. } => rules::permit_setting(ctx, before),
+        Change::Rule { before, after } => rules::permit_change(ctx, before, after.as_ref()),
     }
 }
 

@@ -5,8 +5,8 @@
 //!
 //! Rules must apply through every API without slowing other writes. So `enforcement` checks the events of each decision, and
 //! returns at once if no rule exists. Every rule that covers a path must be met. A request stores the steps and the state of each
-//! secret that was reviewed. The steps are decided as ordinary commands twice: as a trial when proposed, and when applied. People
-//! are counted as for promotions.
+//! secret that was reviewed. The steps are decided as ordinary commands twice: as a trial when proposed, and when applied. An
+//! approval lends no permission: both times they pass all of `decide/checks.rs`. People are counted as for promotions.
 //!
 //! # Cost
 //!
@@ -29,6 +29,7 @@ mod auto_apply;
 mod enforcement;
 mod kinds;
 mod mounts;
+mod promote;
 mod requests;
 mod reveal;
 mod rules;

@@ -38,6 +38,7 @@ pub(super) fn prepare_change(
     if after.as_ref().is_some_and(|after| *after == before || after.location() != before.location()) {
         return Err(Rejection::invalid(format!("the request would not change the rule of {}", before.location())));
     }
+    permit_change(ctx, &before, after.as_ref())?;
     Ok(Change::Rule { before, after })
 }
 
@@ -71,8 +72,23 @@ pub(super) fn may_override(ctx: &RequestContext<'_>, request: &ChangeRequest) ->
         && ctx.context.stamp >= request.created.plus_ms(limits::RULE_OVERRIDE_DELAY_MS)
 }
 
+/// Checks the permission to replace a rule or, without `after`, to remove it.
+pub(super) fn permit_change(ctx: &RequestContext<'_>, before: &ChangeRule, after: Option<&ChangeRule>) -> Result<(), Rejection> {
+    after.map_or_else(|| permit(ctx, Capability::Governance, before), |after| permit_setting(ctx, after))
+}
+
+/// Checks the permission to give a folder this rule. The option `auto_apply` lets others write there, so only a writer may turn it
+/// on.
 pub(super) fn permit_setting(ctx: &RequestContext<'_>, rule: &ChangeRule) -> Result<(), Rejection> {
-    permit(ctx, Capability::Governance, rule)
+    permit(ctx, Capability::Governance, rule)?;
+    let stored = ctx.state.areas.changes.rule(&rule.environment, &rule.folder);
+    if !rule.has_auto_apply() || stored.is_some_and(ChangeRule::has_auto_apply) {
+        return Ok(());
+    }
+    permit(ctx, Capability::Create, rule).and_then(|()| permit(ctx, Capability::Update, rule)).map_err(|denial| {
+        denial
+            .with_detail("; auto-apply lets others write to this folder, so only someone who may write all of it can turn it on")
+    })
 }
 
 /// Requires a capability on the whole folder.

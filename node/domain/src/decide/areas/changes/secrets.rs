@@ -1,16 +1,16 @@
 //! Requests that change secrets. Each item is decided as the equivalent ordinary command, once to propose it and once to apply
 //! it.
 
-use super::reveal;
+use super::{promote, reveal};
 use crate::areas::AreaEvent;
 use crate::areas::changes::{Change, ChangeItem, ChangeRequest, PreparedItem, ReviewedState, Step};
 use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
 use crate::command::{Command, Expectation};
-use crate::decide::areas::stores;
+use crate::decide::checks::{check_command, decide_step};
 use crate::decide::comparisons::{ValueUse, use_record};
 use crate::decide::guard::inspection::rules_can_confirm;
-use crate::decide::secrets::{NewVersion, check_expectation};
-use crate::decide::{CommandReply, Context, DecideResult, RequestContext, dispatch, new_names};
+use crate::decide::secrets::check_expectation;
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, decide_new};
 use crate::event::{Cause, Event};
 use crate::guard::{Difference, DifferenceKind};
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
@@ -31,19 +31,15 @@ pub(super) fn prepare_change(
     prepared: &[PreparedItem],
 ) -> Result<(Change, Vec<Event>), Rejection> {
     check_shape(environment, items, prepared)?;
-    for item in items {
-        if !(matches!(item.step, Step::Put(_)) && may_only_propose(ctx, environment, &item.path)) {
-            permit(ctx, environment, std::slice::from_ref(item))?;
-        }
-    }
+    let context = Context { assumes_approval: true, accepts_promote: true, ..ctx.context.clone() };
+    let trial = RequestContext { state: ctx.state, context: &context, token: ctx.token };
+    permit(&trial, environment, items)?;
     let secrets = &ctx.state.environment(environment)?.secrets;
     for (item, prepared) in items.iter().zip(prepared) {
         check_expectation(&item.path, secrets.get(&item.path), prepared.expect)?;
     }
     check_fresh(ctx.state, environment, items)?;
-    let (events, _) = decide_items(ctx, environment, items, prepared, dry_run)?;
-    stores::check_effects(ctx, &events)?;
-    new_names::check(ctx.state, &events)?;
+    let (events, _) = decide_items(&trial, environment, items, prepared, dry_run)?;
     let mut events = trial_records(ctx.state, environment, &events);
     let mut items = items.to_vec();
     for item in &mut items {
@@ -98,9 +94,9 @@ pub(super) fn effects(
         let checked = slot.take().filter(|sent| sent.seal.value_id == stored.seal.value_id).and_then(|sent| sent.checked);
         *slot = Some(Sealed { checked, ..stored.clone() });
     }
-    let context = Context { requester: Some(request.requested_by.clone()), ..ctx.context.clone() };
+    let context = context_for_applying(ctx, environment, request);
     let for_requester = RequestContext { state: ctx.state, context: &context, token: ctx.token };
-    let (mut events, versions) = decide_items(&for_requester, environment, items, &prepared, dispatch)?;
+    let (mut events, versions) = decide_items(&for_requester, environment, items, &prepared, decide_step)?;
     // The records name the caller, but it is the requester who knows the values.
     let entered = |event: &Event| {
         let Event::SecretVersionAdded { secret, version, cause: Cause::Put | Cause::Patch, .. } = event else { return None };
@@ -115,12 +111,26 @@ pub(super) fn effects(
     Ok((events, versions))
 }
 
+pub(super) fn permit_apply(
+    ctx: &RequestContext<'_>,
+    environment: &EnvironmentName,
+    request: &ChangeRequest,
+) -> Result<(), Rejection> {
+    let context = context_for_applying(ctx, environment, request);
+    permit(&RequestContext { state: ctx.state, context: &context, token: ctx.token }, environment, request.change.items())
+}
+
+fn context_for_applying(ctx: &RequestContext<'_>, environment: &EnvironmentName, request: &ChangeRequest) -> Context {
+    let accepts_promote = promote::is_enough_to_apply(ctx, environment, request);
+    Context { requester: Some(request.requested_by.clone()), accepts_promote, ..ctx.context.clone() }
+}
+
 /// The main permissions of each item. The commands themselves check the rest.
-pub(super) fn permit(ctx: &RequestContext<'_>, environment: &EnvironmentName, items: &[ChangeItem]) -> Result<(), Rejection> {
+fn permit(ctx: &RequestContext<'_>, environment: &EnvironmentName, items: &[ChangeItem]) -> Result<(), Rejection> {
     let require = |capability, path: &SecretPath| ctx.permit(capability, environment, path.clone()).map(drop);
     let write = |path: &SecretPath| ctx.permit_write(environment, path.clone()).map(drop);
     items.iter().try_for_each(|ChangeItem { path, step, .. }| match step {
-        Step::Put(_) => write(path),
+        Step::Put(_) => ctx.permit_put(environment, path.clone()).map(drop),
         Step::Patch | Step::Rollback { .. } => require(Capability::Update, path),
         Step::Copy { from } => require(Capability::Read, from).and(write(path)),
         Step::Delete(_) | Step::Undelete(_) => require(Capability::Delete, path),
@@ -144,33 +154,16 @@ pub(super) fn check_fresh(state: &State, environment: &EnvironmentName, items: &
     Ok(())
 }
 
-/// Whether the caller may propose a put although they may not write the path. `promote` allows that, because it already lets them
-/// request a value there. It never lets them apply the put.
-fn may_only_propose(ctx: &RequestContext<'_>, environment: &EnvironmentName, path: &SecretPath) -> bool {
-    ctx.permit_write(environment, path.clone()).is_err() && ctx.permit(Capability::Promote, environment, path.clone()).is_ok()
-}
-
-/// Decides a command for a proposal, whose writes are discarded.
-fn dry_run(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
-    match command {
-        Command::Put { environment, path, sealed, about: metadata, patch: false, .. }
-            if may_only_propose(ctx, &environment, &path) =>
-        {
-            let existing = ctx.state.environment(&environment)?.secrets.get(&path);
-            // A rule against reuse would confirm a guessed value. It is checked when the request is applied.
-            let sealed = Sealed { reuse: Default::default(), ..sealed };
-            ctx.add_version(NewVersion {
-                environment,
-                path,
-                existing,
-                sealed,
-                metadata: metadata.normalized()?,
-                cause: Cause::Put,
-                event_index: 0,
-            })
-        }
-        command => dispatch(ctx, command),
+/// Decides a command for a proposal as if it were sent alone, and approved. Its writes are discarded.
+fn dry_run(ctx: &RequestContext<'_>, mut command: Command) -> DecideResult {
+    if let Command::Put { environment, path, sealed, patch: false, .. } = &mut command
+        && promote::has_only_promote(ctx, environment, path)
+    {
+        // A rule against reuse would confirm a guessed value. It is checked when the request is applied.
+        sealed.reuse = Default::default();
     }
+    check_command(ctx, &command)?;
+    decide_new(ctx, command)
 }
 
 /// Each item is decided on the result of those before it.

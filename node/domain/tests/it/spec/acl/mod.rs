@@ -46,7 +46,7 @@ fn put_acl(policy: AclPolicy) -> Request {
     acl_request(AclCommand::Put { policy: Arc::new(policy), summary: Vec::new() })
 }
 
-fn acl_policy_written(name: &str, lines: Lines<'_>) -> Fact {
+pub(super) fn acl_policy_written(name: &str, lines: Lines<'_>) -> Fact {
     done(put_acl(acl_policy(name, lines)))
 }
 

@@ -4,6 +4,7 @@ mod auto_apply;
 mod enforcement;
 mod evicted;
 mod golden;
+mod permissions;
 mod requests;
 
 use super::break_glass::by;
