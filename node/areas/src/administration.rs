@@ -2,9 +2,7 @@
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
-use node_domain::areas::administration::{
-    AdministrationCommand, AdministrationSystemCommand, GrantRecord, GrantTerms, Grantee, Workload,
-};
+use node_domain::areas::administration::{AdministrationCommand, AdministrationSystemCommand, GrantRecord, Grantee, Workload};
 use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::ids::{IdentityName, PolicyName, Stamp};
 use node_domain::operation::Operation;
@@ -96,7 +94,7 @@ fn command(command: AdministrationCommand) -> Command {
 }
 
 fn to_proto(record: &GrantRecord) -> Option<v1::ExpiringGrant> {
-    let kind = if matches!(record.term, GrantTerms::Temporary { .. }) { "temporary" } else { "delegation" };
+    let kind = if record.term.is_temporary() { "temporary" } else { "delegation" };
     Some(v1::ExpiringGrant {
         grantee: record.to.to_string(),
         policy: record.policy.to_string(),

@@ -138,6 +138,21 @@ class Administration(Case):
         self.log_in("dev")
         self.fails(DENIED, "", "by dev get $APP/key")
 
+    def test_one_approval_grants_temporary_access_to_a_named_secret(self):
+        self.administrators("abe")
+        self.sh("holdfast policy put $APP-list --allow 'development:*:list'; holdfast put $APP/other --generate 32")
+        self.sh("holdfast user create $APP-dev --policy $APP-list --password-file password")
+        self.log_in("dev")
+        self.fails(2, "names no environment", "by dev policy grant --read $APP/key --duration 1h --propose")
+        change = self.propose("dev", "policy grant --read development:$APP/key --duration 1h")
+        self.assertIn(f"Allows development:{self.app}/key:read.", self.sh(f"by abe change get {change}"))
+        self.assertEqual(self.json(f"by abe change approve {change}")["state"], "applied")
+        self.log_in("dev")
+        self.sh("by dev get $APP/key")
+        self.fails(DENIED, "", "by dev get $APP/other")
+        self.sh(f"by dev policy end-grant access-{change}")
+        self.assertNotIn(f"access-{change}", self.sh("holdfast policy list"))
+
     def test_a_temporary_grant_cannot_be_passed_on_and_expires(self):
         self.administrators()
         self.approved("policy grant $APP --duration 1h")

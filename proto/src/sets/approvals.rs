@@ -128,6 +128,8 @@ closed_set! {
         DeletePolicy "delete-policy",
         /// Removes policies from an identity.
         RemovePolicies "remove-policies",
+        /// Grants temporary read access to a secret or folder.
+        Access "access",
     }
     ChangeRequest.kind;
 }

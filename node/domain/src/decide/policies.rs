@@ -36,6 +36,7 @@ impl RequestContext<'_> {
 
     /// Writes a policy for a caller who may change it, alone or with an approval.
     pub(super) fn write_policy(&self, name: PolicyName, rules: Vec<Rule>) -> DecideResult {
+        self.state.check_not_access_policy(&name)?;
         check_rules(&rules)?;
         let old = self.state.policies.get(&name);
         if old.is_none() && self.state.policies.len() >= limits::POLICIES_MAX {

@@ -2,7 +2,7 @@
 
 use crate::api::{convert, deny_rules, people, policy_rules};
 use crate::request::{Caller, ServiceContext};
-use node_domain::areas::administration::{AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload};
+use node_domain::areas::administration::{AccessGrant, AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload};
 use node_domain::command::Expectation;
 use node_domain::ids::{IdentityName, PolicyName};
 use node_domain::{ObjectKind, Rejection, State};
@@ -60,10 +60,16 @@ pub(super) async fn prepare(
         let rules = policy_rules::parse(&policy.rules)?;
         deny_rules::check(services, caller, &PolicyName::parse(&policy.name)?, &rules).await?;
     }
+    // A leader of the previous release could not decode the command.
+    if matches!(message.kind, Some(Kind::Access(_))) {
+        services.view().state.check_access_requests_supported()?;
+    }
     let mut message = message.clone();
     // A delegation may name an entity that is yet to be created.
     if let Some(
-        Kind::Grant(v1::GrantPoliciesRequest { grantee, .. }) | Kind::RemovePolicies(v1::ProposedRemoval { grantee, .. }),
+        Kind::Grant(v1::GrantPoliciesRequest { grantee, .. })
+        | Kind::RemovePolicies(v1::ProposedRemoval { grantee, .. })
+        | Kind::Access(v1::ProposedAccess { grantee, .. }),
     ) = &mut message.kind
     {
         *grantee = resolve_grantee(services, caller, grantee).await?;
@@ -71,7 +77,7 @@ pub(super) async fn prepare(
     Ok(message)
 }
 
-/// Parses a request. An empty grantee in a grant means `caller`.
+/// Parses a request. An empty grantee in a grant or a request for access means `caller`.
 pub(super) fn parse(message: &v1::AdminRequest, caller: Option<&Grantee>) -> Result<AdminRequest, Rejection> {
     match &message.kind {
         Some(Kind::Grant(message)) if message.grantee.is_empty() => {
@@ -106,6 +112,14 @@ pub(super) fn parse(message: &v1::AdminRequest, caller: Option<&Grantee>) -> Res
             from: Grantee::parse(&removal.grantee)?,
             policies: removal.policies.iter().map(|name| PolicyName::parse(name)).collect::<Result<_, _>>()?,
         })),
+        Some(Kind::Access(access)) => {
+            let to = match caller.filter(|_| access.grantee.is_empty()) {
+                Some(own) => own.clone(),
+                None => Grantee::parse(&access.grantee)?,
+            };
+            let environment = convert::environment(&access.environment)?;
+            Ok(AdminRequest::Access(AccessGrant::new(to, environment, access.path.clone(), access.ttl_ms)))
+        }
         None => Err(Rejection::invalid("admin needs one kind of request, such as grant or put_policy")),
     }
 }
@@ -132,6 +146,12 @@ pub(super) fn to_proto(request: &AdminRequest) -> v1::AdminRequest {
         }),
         AdminRequest::ConfirmProvider { role, .. } => Kind::ConfirmIssuer(role.to_string()),
         AdminRequest::Admit { workload, .. } => Kind::Confirm(v1::ConfirmUserRequest { name: workload.to_string() }),
+        AdminRequest::Access(access) => Kind::Access(v1::ProposedAccess {
+            grantee: access.grant.to.to_string(),
+            environment: access.environment.to_string(),
+            path: access.path.clone(),
+            ttl_ms: access.grant.ttl_ms,
+        }),
     };
     v1::AdminRequest { kind: Some(kind) }
 }

@@ -1,6 +1,6 @@
 //! An administrative change, as it is requested and as it is reviewed.
 
-use super::{DELEGATION_TTL_MS, Grantee, Workload};
+use super::{AccessGrant, DELEGATION_TTL_MS, Grantee, Workload};
 use crate::ids::{IdentityName, PolicyName};
 use crate::limits;
 use crate::policy::Rule;
@@ -66,6 +66,8 @@ pub enum AdminRequest {
         /// Who can log in as it, and what it may approve. The leader sets it.
         description: String,
     },
+    /// Let the grantee read a secret or folder for a limited time. Its approval applies it.
+    Access(AccessGrant),
 }
 
 /// A request, with the state in which it was reviewed.
@@ -83,6 +85,7 @@ impl AdminRequest {
     pub fn grant(&self) -> Option<&PolicyGrant> {
         match self {
             AdminRequest::Grant(grant) | AdminRequest::Delegate(grant) => Some(grant),
+            AdminRequest::Access(access) => Some(&access.grant),
             _ => None,
         }
     }
@@ -116,6 +119,7 @@ impl AdminRequest {
             AdminRequest::Remove(removal) => Some(removal.from.clone()),
             AdminRequest::ConfirmProvider { role, .. } => Some(role.clone()),
             AdminRequest::Admit { workload, .. } => workload.grantee(),
+            AdminRequest::Access(access) => Some(access.grant.to.clone()),
         }
     }
 }
@@ -137,6 +141,7 @@ impl AdminChange {
             AdminRequest::Edit(PolicyEdit { rules: Some(_), .. }) => "put-policy",
             AdminRequest::Edit(_) => "delete-policy",
             AdminRequest::Remove(_) => "remove-policies",
+            AdminRequest::Access(_) => "access",
         }
     }
 
@@ -160,6 +165,9 @@ impl AdminChange {
                 format!("confirm that the logins through {role} ({description}) belong to independent people")
             }
             AdminRequest::Admit { workload, description } => format!("admit {workload} ({description}) as an approver"),
+            AdminRequest::Access(access) => {
+                format!("let {} read {} for {}", access.grant.to, access.location(), duration::exact(access.grant.ttl_ms))
+            }
         }
     }
 
@@ -169,6 +177,7 @@ impl AdminChange {
         let content: usize = match &self.request {
             AdminRequest::Edit(edit) => edit.rules.iter().flatten().map(Rule::size_hint).sum(),
             AdminRequest::ConfirmProvider { description, .. } | AdminRequest::Admit { description, .. } => description.len(),
+            AdminRequest::Access(access) => access.location().len(),
             _ => 0,
         };
         limits::ENTITY_NAME_BYTES_MAX

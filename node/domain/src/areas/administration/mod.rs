@@ -4,12 +4,14 @@
 //! A granted policy is stored with its user, machine, entity, group or login role like any other, so that every listing and
 //! report shows it. This area stores only what those objects have no field for, such as a grant's expiry.
 
+mod access;
 mod admission;
 mod change;
 mod command;
 mod grantee;
 mod state;
 
+pub use access::AccessGrant;
 pub use admission::{Admission, AdmissionSource, Workload};
 pub use change::{AdminChange, AdminRequest, PolicyEdit, PolicyGrant, PolicyRemoval};
 pub use command::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand};

@@ -45,6 +45,8 @@ pub enum GrantTerms {
     Delegated { expires: Stamp, written: Stamp },
     /// A login role got the policy by approval. The requester may be able to log in through it, so they may not edit the policy.
     Requested,
+    /// Like `Temporary`, for a policy that was generated for a request for access. The policy is deleted when the grant ends.
+    Access { expires: Stamp },
 }
 
 /// A row of a snapshot. New kinds are added at the end.
@@ -70,9 +72,17 @@ impl GrantTerms {
     #[must_use]
     pub fn expiry(self) -> Option<Stamp> {
         match self {
-            GrantTerms::Temporary { expires } | GrantTerms::Delegated { expires, .. } => Some(expires),
+            GrantTerms::Temporary { expires } | GrantTerms::Access { expires } | GrantTerms::Delegated { expires, .. } => {
+                Some(expires)
+            }
             GrantTerms::Requested => None,
         }
+    }
+
+    /// Whether the grantee loses the policy at its expiry.
+    #[must_use]
+    pub fn is_temporary(self) -> bool {
+        matches!(self, GrantTerms::Temporary { .. } | GrantTerms::Access { .. })
     }
 }
 
@@ -91,7 +101,7 @@ impl Administration {
     }
 
     pub(crate) fn temporary(&self) -> impl Iterator<Item = &GrantRecord> {
-        self.grants().filter(|record| matches!(record.term, GrantTerms::Temporary { .. }))
+        self.grants().filter(|record| record.term.is_temporary())
     }
 }
 

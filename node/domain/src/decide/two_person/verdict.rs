@@ -88,7 +88,7 @@ impl ApprovalKind<'_> {
     fn assurance(self) -> Assurance {
         match self {
             ApprovalKind::Change(ChangeRequest { change: Change::Admin(change), .. }) => match change.request {
-                AdminRequest::Grant(_) | AdminRequest::Delegate(_) => Assurance::Basic,
+                AdminRequest::Grant(_) | AdminRequest::Delegate(_) | AdminRequest::Access(_) => Assurance::Basic,
                 AdminRequest::Edit(_) | AdminRequest::Remove(_) => Assurance::Protected,
                 AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. } | AdminRequest::Admit { .. } => {
                     Assurance::Confirmation

@@ -84,6 +84,9 @@ fn admin_change(change: &AdminChange) -> Value {
     if let AdminRequest::Edit(PolicyEdit { rules: Some(rules), .. }) = request {
         rendered["rules"] = rules.iter().map(rule).collect();
     }
+    if let AdminRequest::Access(access) = request {
+        rendered["rules"] = access.rule().iter().map(rule).collect();
+    }
     rendered
 }
 

@@ -107,7 +107,7 @@ impl ChangesService {
         let failure = auto_apply::after_approval(&self.0, &caller, &message, &mut done).await.err();
         if let Some(why) = &failure {
             let id = message.id;
-            caller.warn(format!("your approval counts, but applying the change failed: {why}. Someone who may write it can run `holdfast change apply {id}`"));
+            caller.warn(format!("your approval counts, but applying the change failed: {why}. Someone who may make the change can run `holdfast change apply {id}`"));
         }
         let response = self.build_response(&caller, &done, message.id).await?;
         Ok(v1::ChangeRequest { auto_apply_error: failure.unwrap_or_default(), ..response })

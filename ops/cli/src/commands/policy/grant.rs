@@ -11,16 +11,20 @@ use crate::{
     settings::Session,
 };
 
-/// Add policies to a login or group. Propose those that you do not hold.
+/// Add policies to a login or group, or ask for access to a secret. Propose what you do not hold.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast policy grant billing --to group/payments
+  holdfast policy grant --read production:payments/key --duration 4h --propose
   holdfast policy grant on-call --duration 4h --propose --reason INC-7
   holdfast policy grant billing --to machine/billing --delegate --propose")]
 pub(crate) struct Grant {
     /// The policies.
-    #[arg(value_name = "POLICY", required = true, value_delimiter = ',')]
+    #[arg(value_name = "POLICY", required_unless_present = "read", value_delimiter = ',')]
     policies: Vec<String>,
+    /// Instead of policies, ask to read this secret, or this folder if it ends in /. The approval grants it.
+    #[arg(long, value_name = "ENV:PATH", requires_all = ["propose", "duration"], conflicts_with_all = ["policies", "delegate"])]
+    read: Option<String>,
     /// Who gets them (default with --propose: you): an email address, user, machine, entity, group, issuer or cert-role.
     #[arg(long, value_name = "KIND/NAME", required_unless_present = "propose")]
     to: Option<String>,
@@ -36,8 +40,11 @@ pub(crate) struct Grant {
 
 impl Grant {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let Grant { policies, to, duration, delegate, proposal } = self;
+        let Grant { policies, read, to, duration, delegate, proposal } = self;
         let to = to.unwrap_or_default();
+        if let Some(location) = read {
+            return super::propose::submit(session, &proposal, access(&location, to, duration.unwrap_or(0))?).await;
+        }
         let request = v1::GrantPoliciesRequest { grantee: to.clone(), policies: policies.clone(), ttl_ms: duration.unwrap_or(0) };
         if proposal.propose {
             let kind = if delegate { Kind::Delegate(request) } else { Kind::Grant(request) };
@@ -54,6 +61,18 @@ impl Grant {
         };
         session.out.done(&json!({ "grantee": to, "policies": policies, "index": index }), &format!("granted {what}{limit}{when}"))
     }
+}
+
+/// The environment must be named: the default one is rarely where access is missing.
+fn access(location: &str, grantee: String, ttl_ms: u64) -> Result<Kind, Failure> {
+    let (environment, path) = location.split_once(':').filter(|(name, _)| !name.contains('/')).ok_or_else(|| {
+        Failure::usage(
+            "cannot ask for access".to_owned(),
+            "--read names no environment",
+            "write it as ENVIRONMENT:PATH, such as production:payments/key",
+        )
+    })?;
+    Ok(Kind::Access(v1::ProposedAccess { grantee, environment: environment.to_owned(), path: path.to_owned(), ttl_ms }))
 }
 
 /// End a temporary grant that you requested or hold. You may have to log in again.

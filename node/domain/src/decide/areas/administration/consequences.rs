@@ -2,7 +2,7 @@
 
 use super::holder::Holder;
 use super::requests::check_fresh;
-use crate::areas::administration::{AdminChange, AdminRequest, DELEGATION_TTL_MS, Grantee, PolicyEdit};
+use crate::areas::administration::{AccessGrant, AdminChange, AdminRequest, DELEGATION_TTL_MS, Grantee, PolicyEdit};
 use crate::decide::two_person::logins;
 use crate::identity::Grants;
 use crate::ids::{PolicyName, PrincipalName};
@@ -27,6 +27,9 @@ impl State {
         }
         if let AdminRequest::Edit(edit) = request {
             sentences.extend(describe_edit(self, edit));
+        } else if let AdminRequest::Access(access) = request {
+            sentences.extend(describe_scope(self, &access.grant.to, true));
+            sentences.extend(access.rule().ok().map(|rule| describe_rule(&rule, true)));
         } else {
             let is_added = request.grant().is_some();
             sentences.extend(request.target().and_then(|target| describe_scope(self, &target, is_added)));
@@ -67,8 +70,24 @@ fn headline(state: &State, change: &AdminChange) -> String {
         AdminRequest::Edit(PolicyEdit { rules: Some(_), .. }) => format!("The policy {names} changes permanently."),
         AdminRequest::Edit(_) => format!("The policy {names} is deleted permanently."),
         AdminRequest::Remove(_) => format!("{who} loses {names} permanently."),
+        AdminRequest::Access(access) => describe_access(access, &who, &names),
         _ => change.summary(),
     }
+}
+
+fn describe_access(access: &AccessGrant, who: &str, policy: &str) -> String {
+    let location = access.location();
+    let what = if access.is_folder() {
+        format!("list and read all present and future secrets in {location}")
+    } else {
+        format!("read all versions of {location}")
+    };
+    let logins = match access.grant.to {
+        Grantee::Entity(_) | Grantee::Group(_) => "",
+        _ => " They must log in again to get it, and are logged out when it ends.",
+    };
+    let time = duration::exact(access.grant.ttl_ms);
+    format!("{who} may {what} for {time}, from when this is applied. The policy {policy} exists only for that time.{logins}")
 }
 
 /// An entity is shown by its logins, because its own name may be generated.
@@ -132,7 +151,19 @@ fn difference(rules: &[Rule], others: &[Rule]) -> Vec<Rule> {
     rules.iter().filter_map(remainder).collect()
 }
 
-fn describe_holders(state: &State, name: &PolicyName) -> Vec<String> {
+/// Who has a policy, and through which groups and login roles.
+struct Holders {
+    principals: BTreeSet<PrincipalName>,
+    sources: BTreeSet<String>,
+}
+
+/// Whether a login, token, entity or group names the policy, which need not exist.
+pub(super) fn has_holders(state: &State, name: &PolicyName) -> bool {
+    let Holders { principals, sources } = find_holders(state, name);
+    !principals.is_empty() || !sources.is_empty()
+}
+
+fn find_holders(state: &State, name: &PolicyName) -> Holders {
     let gives =
         |grants: &Grants| grants.policies.contains(name) || grants.roles.iter().any(|role| state.role_has_policy(role, name));
     let mut principals = state.areas.entities.principals_with(name);
@@ -143,6 +174,11 @@ fn describe_holders(state: &State, name: &PolicyName) -> Vec<String> {
     let mut sources: BTreeSet<String> = groups.map(|entry| Grantee::from_entry(entry).to_string()).collect();
     sources.extend(state.identity.issuers().filter(|role| gives(&role.grants)).map(|role| format!("issuer/{}", role.name)));
     sources.extend(state.identity.cert_roles().filter(|role| gives(&role.grants)).map(|role| format!("cert-role/{}", role.name)));
+    Holders { principals, sources }
+}
+
+fn describe_holders(state: &State, name: &PolicyName) -> Vec<String> {
+    let Holders { principals, sources } = find_holders(state, name);
     let mut sentences = vec![format!("This applies at once to its holders: {}.", join_labels(state, &principals))];
     if !sources.is_empty() {
         sentences.push(format!("It is granted through {}.", join_truncated(&sources)));

@@ -1,6 +1,6 @@
 //! Ends temporary grants before they expire. That only gives up access, so their requester and their grantee need no permission.
 
-use super::grants::ended_event;
+use super::grants::end_events;
 use super::holder::Holder;
 use crate::areas::administration::{GrantRecord, Grantee};
 use crate::decide::RequestContext;
@@ -35,7 +35,7 @@ pub(super) fn decide(
             )));
         }
     }
-    let mut events: Vec<_> = records.iter().copied().map(ended_event).collect();
+    let mut events: Vec<_> = records.iter().flat_map(|record| end_events(state, record)).collect();
     // Each holder is written once, because its events are computed from the state before this decision.
     let mut by_holder: BTreeMap<_, Vec<&GrantRecord>> = BTreeMap::new();
     for record in records {

@@ -1,6 +1,6 @@
 //! Approved edits and removals of policies. They record the same events as direct ones.
 
-use super::grants::ended_event;
+use super::grants::end_events;
 use super::holder::Holder;
 use crate::areas::administration::{Grantee, PolicyEdit, PolicyRemoval};
 use crate::decide::RequestContext;
@@ -52,5 +52,5 @@ pub(super) fn remove(state: &State, PolicyRemoval { from, policies }: &PolicyRem
         record.entry == holder.entry_id() && (record.entry.is_some() || record.to == *from) && policies.contains(&record.policy)
     });
     let kept = holder.policies().iter().filter(|policy| !policies.contains(policy)).cloned().collect();
-    Ok(time_limits.map(ended_event).chain(holder.with_policies(state, kept)).collect())
+    Ok(time_limits.flat_map(|record| end_events(state, record)).chain(holder.with_policies(state, kept)).collect())
 }

@@ -22,7 +22,7 @@ impl State {
     /// any token that still has the policy.
     pub fn effective_grants(&self) -> impl Iterator<Item = &GrantRecord> {
         self.areas.administration.grants().filter(|record| {
-            !matches!(record.term, GrantTerms::Temporary { .. })
+            !record.term.is_temporary()
                 || Holder::from_record(self, record).is_some_and(|holder| holder.policies().contains(&record.policy))
         })
     }
@@ -47,7 +47,7 @@ pub(super) fn apply_directly(ctx: &RequestContext<'_>, grant: &PolicyGrant) -> R
     let flags =
         if grant.ttl_ms == 0 { PROPOSE.to_owned() } else { format!("--duration {} {PROPOSE}", duration::exact(grant.ttl_ms)) };
     ctx.check_grants_to(Some(&grant.to), &grant.policies, &[], &flags)?;
-    add(ctx, &grant, &ctx.token.principal, Vec::new())
+    add(ctx, &grant, &ctx.token.principal, Vec::new(), temporary)
 }
 
 pub(super) fn apply_approved(
@@ -55,7 +55,7 @@ pub(super) fn apply_approved(
     grant: &PolicyGrant,
     requester: &PrincipalName,
 ) -> Result<Vec<Event>, Rejection> {
-    add(ctx, grant, requester, role_records(ctx.state, grant, requester))
+    add(ctx, grant, requester, role_records(ctx.state, grant, requester), temporary)
 }
 
 pub(super) fn delegate(
@@ -72,6 +72,7 @@ pub(super) fn delegate(
     let expires = ctx.context.stamp.plus_ms(DELEGATION_TTL_MS);
     let mut records = role_records(state, grant, requester);
     for name in &grant.policies {
+        state.check_not_access_policy(name)?;
         let written = state.policy(name).ok_or_else(|| Rejection::missing(ObjectKind::Policy, name))?.updated();
         records.push(record(state, grant, name, requester, GrantTerms::Delegated { expires, written }));
     }
@@ -82,8 +83,8 @@ pub(super) fn expire(state: &State, record: &GrantRecord, now: Stamp) -> Result<
     if !state.due_grants(now).contains(&record) {
         return Err(Rejection::not_found("expired grant to", &record.to));
     }
-    let mut events = vec![ended_event(record)];
-    if let (GrantTerms::Temporary { .. }, Some(holder)) = (record.term, Holder::from_record(state, record)) {
+    let mut events = end_events(state, record);
+    if let Some(holder) = Holder::from_record(state, record).filter(|_| record.term.is_temporary()) {
         // Do this even if the grantee no longer has the policy: the Vault API removes a policy without revoking the tokens that
         // have it.
         let others = holder.policies().iter().filter(|policy| **policy != record.policy);
@@ -112,11 +113,13 @@ pub(super) fn normalize(state: &State, grant: &PolicyGrant) -> Result<PolicyGran
     Ok(grant)
 }
 
-fn add(
+/// `until` makes the terms of a grant that has a time limit.
+pub(super) fn add(
     ctx: &RequestContext<'_>,
     grant: &PolicyGrant,
     by: &PrincipalName,
     mut records: Vec<GrantRecord>,
+    until: fn(Stamp) -> GrantTerms,
 ) -> Result<Vec<Event>, Rejection> {
     let state = ctx.state;
     let (kind, name) = grant.to.parts();
@@ -131,21 +134,16 @@ fn add(
     let mut events = Vec::new();
     for policy in &grant.policies {
         state.policy(policy).ok_or_else(|| Rejection::missing(ObjectKind::Policy, policy))?;
+        state.check_not_access_policy(policy)?;
         let earlier = state.areas.administration.temporary().filter(is_of_holder).find(|old| old.policy == *policy);
-        events.extend(earlier.map(ended_event));
+        events.extend(earlier.into_iter().flat_map(|old| end_events(state, old)));
         if !policies.contains(policy) {
             policies.push(policy.clone());
         } else if earlier.is_none() && grant.ttl_ms > 0 {
             return Err(Rejection::invalid(format!("{} already has the policy {policy} without a time limit", grant.to)));
         }
         if grant.ttl_ms > 0 {
-            records.push(record(
-                state,
-                grant,
-                policy,
-                by,
-                GrantTerms::Temporary { expires: ctx.context.stamp.plus_ms(grant.ttl_ms) },
-            ));
+            records.push(record(state, grant, policy, by, until(ctx.context.stamp.plus_ms(grant.ttl_ms))));
         }
     }
     if policies.len() > limits::TOKEN_POLICIES_MAX {
@@ -161,6 +159,10 @@ fn add(
         }));
     }
     Ok(events)
+}
+
+fn temporary(expires: Stamp) -> GrantTerms {
+    GrantTerms::Temporary { expires }
 }
 
 fn role_records(state: &State, grant: &PolicyGrant, by: &PrincipalName) -> Vec<GrantRecord> {
@@ -184,6 +186,12 @@ fn granted_event(state: &State, grant: &PolicyGrant, records: Vec<GrantRecord>) 
     Ok(to_event(AdministrationEvent::Granted { subject: grant.to.subject(), records }))
 }
 
-pub(super) fn ended_event(record: &GrantRecord) -> Event {
-    to_event(AdministrationEvent::Ended { subject: record.to.subject(), record: Box::new(record.clone()) })
+/// Removes the record of a grant, and the policy that was generated for it.
+pub(super) fn end_events(state: &State, record: &GrantRecord) -> Vec<Event> {
+    let mut events =
+        vec![to_event(AdministrationEvent::Ended { subject: record.to.subject(), record: Box::new(record.clone()) })];
+    if matches!(record.term, GrantTerms::Access { .. }) && state.policy(&record.policy).is_some() {
+        events.push(Event::PolicyDeleted { name: record.policy.clone() });
+    }
+    events
 }

@@ -23,6 +23,7 @@
 //! - Check the time limit in every authorization: compiled permissions are cached, and every reader of grants would have to know
 //!   of it.
 
+mod access;
 mod confirmation;
 mod consequences;
 mod delegation;

@@ -1,7 +1,7 @@
 //! Administration as a kind of change request: who proposes and approves it, and what applying it does.
 
 use super::holder::Holder;
-use super::{confirmation, edits, grants};
+use super::{access, confirmation, edits, grants};
 use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
 use crate::areas::changes::ChangeRequest;
 use crate::decide::areas::people;
@@ -28,6 +28,7 @@ pub(in crate::decide) fn prepare_review(ctx: &RequestContext<'_>, change: &Admin
         AdminRequest::Admit { workload, .. } => {
             AdminRequest::Admit { workload: workload.clone(), description: ctx.state.describe_workload(workload) }
         }
+        AdminRequest::Access(wanted) => AdminRequest::Access(access::normalize(ctx, wanted)?),
         other => other.clone(),
     };
     let change = AdminChange { reviewed: version_digest(ctx.state, &request), request };
@@ -36,6 +37,9 @@ pub(in crate::decide) fn prepare_review(ctx: &RequestContext<'_>, change: &Admin
         return Err(Rejection::invalid(
             "a delegation is for a login, and this token does not come from one: run `holdfast login`",
         ));
+    }
+    if let AdminRequest::Access(wanted) = &change.request {
+        access::check_useful(ctx, wanted)?;
     }
     // A request that could not be applied is refused before anyone approves it.
     checks::check_effects(ctx, &effects(ctx, &change, &ctx.token.principal)?)?;
@@ -114,6 +118,7 @@ pub(in crate::decide) fn effects(
         AdminRequest::Remove(removal) => edits::remove(ctx.state, removal),
         AdminRequest::ConfirmProvider { role, .. } => people::confirm_provider(ctx.state, role, ctx.context.stamp),
         AdminRequest::Admit { workload, .. } => confirmation::admit(ctx, workload),
+        AdminRequest::Access(wanted) => access::effects(ctx, wanted, requester),
     }
 }
 
@@ -187,6 +192,15 @@ fn version_digest(state: &State, request: &AdminRequest) -> [u8; 32] {
     }
     if let AdminRequest::Admit { workload, .. } = request {
         return state.workload_fingerprint(workload);
+    }
+    // An entity's version changes with each grant, which must not make its other requests for access stale. Its logins matter.
+    if let AdminRequest::Access(wanted) = request
+        && let Some(Holder::Entry(entry)) = Holder::find(state, &wanted.grant.to)
+        && entry.group().is_none()
+    {
+        let logins = state.areas.entities.principals_below(vec![entry.id]);
+        let names: Vec<&str> = logins.iter().map(PrincipalName::as_str).collect();
+        return *blake3::hash(format!("{} {}", entry.created.0, names.join(" ")).as_bytes()).as_bytes();
     }
     let target_version = request.target().and_then(|target| Holder::find(state, &target)).map_or([0; 2], Holder::version);
     let policies = request.policies().iter();

@@ -12,6 +12,7 @@
 //! - Apply within the approval's decision: only a node can decrypt a value to check it against the current value rules.
 
 use super::to_event;
+use crate::areas::administration::AdminRequest;
 use crate::areas::changes::{Change, ChangeItem, ChangeRequest, ChangeRule, ChangesEvent, ProposingLogin, RequestRef};
 use crate::decide::RequestContext;
 use crate::event::Event;
@@ -38,7 +39,7 @@ pub enum AutoApply {
 }
 
 impl State {
-    /// Whether a rule covers the change, and all that do have the option.
+    /// Whether the change is a request for access, or a rule covers it and all that do have the option.
     #[must_use]
     pub fn allows_auto_apply(&self, change: &Change) -> bool {
         let changes = &self.areas.changes;
@@ -47,7 +48,7 @@ impl State {
                 items.iter().flat_map(ChangeItem::changed_paths).flat_map(|path| changes.covering(environment, path)).collect()
             }
             Change::Rule { before, .. } => changes.rule(&before.environment, &before.folder).into_iter().collect(),
-            Change::Admin(_) => Vec::new(),
+            Change::Admin(change) => return matches!(change.request, AdminRequest::Access(_)),
         };
         !rules.is_empty() && rules.into_iter().all(ChangeRule::has_auto_apply)
     }

@@ -1,5 +1,6 @@
 //! Protected folders and change requests. Paul writes, and Bea and Bo approve.
 
+mod access;
 mod auto_apply;
 mod enforcement;
 mod evicted;
