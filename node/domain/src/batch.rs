@@ -42,7 +42,10 @@ pub struct Decision {
 /// Whether these events make a change whose result is stored (a receipt), to be replayed to retries with the same request id. A
 /// login has no receipt, because its token is not stored. Neither has an SSH certificate: a retry signs another.
 pub(crate) fn leaves_receipt(events: &[Event]) -> bool {
-    let is_stored = |event: &Event| event.is_change() && !event.is_accompanying() && event.operation() != Operation::SshSign;
+    // A failed login follows a refusal, which a receipt would turn into a success for a retry.
+    let is_stored = |event: &Event| {
+        event.is_change() && !event.is_accompanying() && !matches!(event.operation(), Operation::SshSign | Operation::LoginFailed)
+    };
     events.iter().any(is_stored) && !events.iter().any(Event::is_login)
 }
 

@@ -200,6 +200,7 @@ impl Head {
         if let Command::Login(login) = command {
             events.extend(identity::login::failure_events(&self.state, context, login));
         }
+        events.extend(identity::wrong_password_event(&self.state, context, rejection));
         events
     }
 }

@@ -3,6 +3,7 @@
 import base64
 import functools
 import hmac
+import json
 import re
 import time
 from urllib.parse import parse_qs, urlsplit
@@ -84,6 +85,24 @@ class Users(IdentityCase):
         self.assert_refused(5, second)
         self.fails(5, "", "holdfast login $APP --password-file password")
         self.assert_reads(self.log_in("--password-file new"))
+
+    def test_a_wrong_current_password_is_refused_for_an_administrator_too_and_leads_to_a_lockout(self):
+        def change(token, current):
+            body = json.dumps({"current": current, "password": "harbor violet engine forty"})
+            headers = '-H "authorization: Bearer $TOKEN" -H "content-type: application/json"'
+            url = f"https://{self.cluster.address(1)}/api/v1/users/$APP/password"
+            line = f'curl -sS --noproxy "*" --cacert {self.cluster.ca_file} {headers} -X PUT -d @- {url}'
+            return self.sh(line, body, TOKEN=token)
+
+        self.sh("holdfast user create $APP --policy $APP --password-file password")
+        own = self.log_in()
+        for token in [self.cluster.root_token, own, own, own, own]:
+            self.assertIn("wrong-password", change(token, "a guess"))
+        self.assertIn("is locked out", change(own, PASSWORD))
+        self.fails(5, "", "holdfast login $APP --password-file password")
+        self.sh("holdfast user unlock $APP")
+        change(own, PASSWORD)
+        self.assert_refused(5, own)
 
     def test_a_disabled_or_deleted_user_cannot_log_in(self):
         self.sh("holdfast user create $APP --policy $APP --password-file password")

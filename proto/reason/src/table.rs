@@ -367,6 +367,12 @@ reasons! {
         /// The risks, as text.
         detail: String,
     } => ("the change was not made, because it is risky: {detail}");
+
+    /// The current password in a request to change it is wrong. The attempt counts as a failed login.
+    WrongPassword "wrong-password" Invalid since 20 {
+        /// The user.
+        name: String,
+    } => ("the current password of {name} is wrong");
 }
 
 impl Reason {

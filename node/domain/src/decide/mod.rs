@@ -217,7 +217,7 @@ pub(crate) fn decide_as(
     if let Some(receipt) = state.receipts.find(&context.request) {
         return ctx.replay_receipt(receipt, &command);
     }
-    match ctx.final_answer() {
+    match context.final_answer(state) {
         Some(first) => ctx.replay_final(first, command),
         None => decide_new(&ctx, command),
     }

@@ -65,6 +65,13 @@ impl Context {
         }
     }
 
+    /// The stored final answer to this request, if any. Reads have no fingerprint and are always decided again, even as part of a
+    /// change.
+    pub(super) fn final_answer<'a>(&self, state: &'a State) -> Option<&'a FinalAnswer> {
+        let key = self.answer_key().filter(|_| self.fingerprint != 0)?;
+        state.final_answers.find(key, self.stamp)
+    }
+
     /// The [`fingerprint`](crate::Decision::fingerprint) of a decision. Only the leader chooses what is final, so that nodes of two
     /// releases cannot disagree about it.
     pub(crate) fn recorded_fingerprint(&self, state: &State, is_authenticated: bool, events: &[Event]) -> u64 {
@@ -132,13 +139,6 @@ impl RequestContext<'_> {
         }
         let (events, reply) = decide_new(self, command.clone())?;
         if leaves_receipt(&events) { self.replay(first.index, &[], &command) } else { Ok((events, reply)) }
-    }
-
-    /// The stored final answer to this request, if any. Reads have no fingerprint and are always decided again, even as part of a
-    /// change.
-    pub(super) fn final_answer(&self) -> Option<&FinalAnswer> {
-        let key = self.context.answer_key().filter(|_| self.context.fingerprint != 0)?;
-        self.state.final_answers.find(key, self.context.stamp)
     }
 
     fn replay(&self, first: Revision, versions: &[(u64, Option<Stamp>)], command: &Command) -> DecideResult {

@@ -142,6 +142,14 @@ pub enum IdentityCommand {
         /// An encoded [`TokenScope`](crate::policy::TokenScope).
         scope: String,
     },
+    /// Like [`SetPassword`](IdentityCommand::SetPassword), for a caller who gave the current password.
+    ChangePassword {
+        name: IdentityName,
+        password: PasswordHash,
+        /// The credential version against which the receiving node verified the current password.
+        credential: u64,
+        is_match: bool,
+    },
 }
 
 /// New settings of a user, machine, certificate role or issuer.
@@ -239,7 +247,7 @@ pub struct PasswordChange {
     pub name: IdentityName,
     /// The new password, hashed by the receiving node.
     pub password: PasswordHash,
-    /// The credential version against which the old password was verified; `None` if it was missing or wrong.
+    /// The credential version against which the old password was verified; `None` if it was not given.
     pub proven: Option<u64>,
 }
 
@@ -302,6 +310,7 @@ impl IdentityCommand {
             C::DeleteUser { name } => (Operation::UserDelete, name.to_string()),
             C::UnlockUser { name } => (Operation::UserUnlock, name.to_string()),
             C::SetPassword(change) => (Operation::UserPassword, change.name.to_string()),
+            C::ChangePassword { name, .. } => (Operation::UserPassword, name.to_string()),
             C::EnrolTotp(spec) => (Operation::UserTotpEnrol, spec.name.to_string()),
             C::ConfirmTotp { name, .. } => (Operation::UserTotpConfirm, name.to_string()),
             C::RemoveTotp { name } => (Operation::UserTotpRemove, name.to_string()),

@@ -217,8 +217,17 @@ fn new_password(name: &str, file: Option<&str>) -> Result<Zeroizing<String>, Fai
     }
 }
 
+/// The server takes an empty current password for one that was not given, and would not check it.
+fn current_password() -> Result<Zeroizing<String>, Failure> {
+    let current = input::prompt_once("current password")?;
+    if current.is_empty() {
+        return Err(Failure::usage("the password was not changed", "the current password is empty", "type it and press Enter"));
+    }
+    Ok(current)
+}
+
 async fn password(session: &Session, name: String, current: bool, file: Option<String>) -> Result<(), Failure> {
-    let current = if current { input::prompt_once("current password")? } else { Zeroizing::default() };
+    let current = if current { current_password()? } else { Zeroizing::default() };
     let password = new_password(&name, file.as_deref())?;
     let request = v1::SetPasswordRequest { name: name.clone(), password: password.to_string(), current: current.to_string() };
     let index =

@@ -9,6 +9,7 @@ mod jwt;
 mod ldap;
 pub(crate) mod login;
 mod password;
+mod password_change;
 mod providers;
 mod role_updates;
 mod token_attributes;
@@ -19,6 +20,7 @@ mod wrapping;
 
 pub(super) use grants::admit;
 pub(super) use login::triggers_lockout;
+pub(crate) use password_change::wrong_password_event;
 
 use super::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
@@ -44,6 +46,9 @@ impl RequestContext<'_> {
             C::DeleteUser { name } => self.delete_user(name),
             C::UnlockUser { name } => self.unlock_user(name),
             C::SetPassword(change) => self.set_password(change),
+            C::ChangePassword { name, password, credential, is_match } => {
+                self.change_password(name, password, credential, is_match)
+            }
             C::EnrolTotp(spec) => self.enrol_totp(spec),
             C::ConfirmTotp { name, digest, steps } => self.confirm_totp(name, digest, &steps),
             C::RemoveTotp { name } => self.remove_totp(name),

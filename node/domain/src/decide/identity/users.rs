@@ -64,9 +64,16 @@ impl RequestContext<'_> {
         self.state.identity.user(name).ok_or_else(|| Rejection::missing(ObjectKind::User, name))
     }
 
+    /// Returns the user if the caller may set their password without knowing it.
+    pub(super) fn user_to_reset(&self, name: &IdentityName) -> Result<&User, Rejection> {
+        let user = self.user_to_change(name)?;
+        self.check_login_grants(&user.grants, &user_principal(name))?;
+        Ok(user)
+    }
+
     /// Returns the user if the caller logged in with that user's password. A token that merely has the user's name does not
     /// qualify.
-    fn own_user(&self, name: &IdentityName) -> Option<&User> {
+    pub(super) fn own_user(&self, name: &IdentityName) -> Option<&User> {
         let own = self.token.login == Login::Password && self.token.principal == user_principal(name);
         self.state.identity.user(name).filter(|_| own)
     }
@@ -113,9 +120,12 @@ impl RequestContext<'_> {
         // Self-service needs the old password, which protects an unattended session.
         match self.own_user(&name) {
             Some(user) if proven == Some(user.credential) => {}
-            _ => {
-                let user = self.user_to_change(&name)?;
-                self.check_login_grants(&user.grants, &user_principal(&name))?;
+            Some(_) => {
+                let advice = "; to change your own password, give the current one with --current";
+                self.user_to_reset(&name).map_err(|denial| denial.with_detail(advice))?;
+            }
+            None => {
+                self.user_to_reset(&name)?;
             }
         }
         let digest = password.digest();

@@ -5,12 +5,13 @@ use crate::api::{convert, leavers, warnings};
 use crate::authn::totp;
 use crate::request::{Call, Caller, Committed, Reply, ServiceContext, served};
 use node_core::status::Refused;
-use node_domain::Rejection;
 use node_domain::areas::offboarding::{Item, ItemId, ItemKind};
 use node_domain::identity::{IdentityCommand, PasswordChange, TotpSpec, User, UserSpec, Wrapped};
 use node_domain::ids::{IdentityName, PrincipalName};
-use node_domain::operation::Operation;
+use node_domain::operation::{Operation, SAFE_DEFAULTS_LEVEL};
 use node_domain::policy::Capability;
+use node_domain::token::Login;
+use node_domain::{Reason, Rejection};
 use proto::v1;
 use std::sync::Arc;
 
@@ -63,22 +64,31 @@ impl UsersService {
     }
 
     async fn password_change(&self, caller: &Caller, message: &v1::SetPasswordRequest) -> Result<IdentityCommand, Rejection> {
+        self.0.check_authenticated(caller).await?;
         let name = IdentityName::parse(&message.name)?;
-        let is_own = caller.token(&self.0.view()).is_ok_and(|token| token.principal.as_str() == name.as_str());
+        let is_own = caller
+            .token(&self.0.view())
+            .is_ok_and(|token| token.login == Login::Password && token.principal.as_str() == name.as_str());
         if !is_own {
             self.0.authorize(caller, Capability::Identities, None, name.as_str()).await?;
         }
         let passwords = &self.0.authn.passwords;
         let waiter = caller.waiter();
         let password = passwords.hash(name.as_str(), &message.password, self.0.barrier.entropy(), waiter).await?;
+        if message.current.is_empty() {
+            return Ok(IdentityCommand::SetPassword(PasswordChange { name, password, proven: None }));
+        }
         let view = self.0.view();
         let user = view.state.identity().user(&name);
-        let mut proven = None;
-        if !message.current.is_empty() {
-            let is_match = passwords.verify(&message.current, user.and_then(|user| user.password.as_ref()), waiter).await?;
-            proven = user.map(|user| user.credential).filter(|_| is_match);
+        let credential = user.map_or(0, |user| user.credential);
+        let is_match = passwords.verify(&message.current, user.and_then(|user| user.password.as_ref()), waiter).await?;
+        // A leader of the previous release cannot count a wrong guess, so during an upgrade only one's own password is checked.
+        match view.state.check_feature(SAFE_DEFAULTS_LEVEL, "checking another user's current password") {
+            Ok(()) => Ok(IdentityCommand::ChangePassword { name, password, credential, is_match }),
+            Err(too_early) if !is_own => Err(too_early),
+            Err(_) if is_match => Ok(IdentityCommand::SetPassword(PasswordChange { name, password, proven: Some(credential) })),
+            Err(_) => Err(Rejection::invalid(Reason::WrongPassword { name: name.to_string() }.to_string())),
         }
-        Ok(IdentityCommand::SetPassword(PasswordChange { name, password, proven }))
     }
 
     fn confirm_command(&self, message: &v1::ConfirmTotpRequest) -> Result<IdentityCommand, Rejection> {
@@ -245,11 +255,8 @@ impl UsersService {
                 zeroize::Zeroize::zeroize(&mut message.password);
                 zeroize::Zeroize::zeroize(&mut message.current);
             });
-        let command = match self.0.check_authenticated(&caller).await {
-            Ok(()) => self.password_change(&caller, &message).await.map(identity),
-            Err(rejection) => Err(rejection),
-        };
-        let done = self.0.submit(&caller, &message, command).await?;
+        let build = || async { self.password_change(&caller, &message).await.map(identity) };
+        let done = self.0.submit_rebuilding(&caller, &message, !message.current.is_empty(), build).await?;
         Ok(v1::UserResponse { index: done.index, has_remaining: false })
     }
 

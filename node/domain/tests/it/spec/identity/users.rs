@@ -239,6 +239,60 @@ fn users_change_their_own_password_by_proving_the_current_one() {
     world.when("root", change(false)).then_is_done();
 }
 
+/// Changes the password of `ana`, with a current password that is right or wrong.
+fn change_password(is_match: bool) -> Request {
+    Box::new(move |world| {
+        let name = identity_name("ana");
+        let credential = world.state.identity().user(&name).unwrap().credential;
+        Command::Identity(Box::new(IdentityCommand::ChangePassword { name, password: password_hash(2), credential, is_match }))
+    })
+}
+
+fn with_ana_logged_in() -> World {
+    given(user_ana()).when("nobody", password_login("ana")).then_is_done()
+}
+
+const WRONG_PASSWORD: &str = "the current password of ana is wrong";
+
+#[test]
+fn a_wrong_current_password_is_called_wrong_also_for_an_administrator() {
+    for who in ["ana", "root"] {
+        let outcome = with_ana_logged_in().when(who, change_password(false)).by(who);
+        assert_eq!(login_failure(&outcome), Some(LoginFailure::Secret));
+        let world = outcome.then_fails_with(WRONG_PASSWORD).when(who, change_password(true)).then_is_done();
+        assert_eq!(world.state.identity().user(&identity_name("ana")).unwrap().password, Some(password_hash(2)));
+    }
+}
+
+#[test]
+fn five_wrong_current_passwords_lock_the_user_and_further_guesses_reveal_nothing() {
+    let mut world = with_ana_logged_in();
+    for _ in 0..5 {
+        world = world.when("ana", change_password(false)).then_fails_with(WRONG_PASSWORD);
+    }
+    for is_match in [false, true] {
+        world = world.when("ana", change_password(is_match)).then_fails_with("ana is locked out");
+    }
+    assert_login_fails(world.when("nobody", password_login("ana")), LoginFailure::Locked);
+}
+
+#[test]
+fn a_retry_of_a_wrong_current_password_is_refused_again_and_counted_once() {
+    let world = with_ana_logged_in().when_with_id(7, 7, "ana", change_password(false)).then_fails_with(WRONG_PASSWORD);
+    let outcome = world.when_with_id(7, 7, "ana", change_password(false));
+    assert_eq!(login_failure(&outcome), None);
+    outcome.then_fails_with(WRONG_PASSWORD);
+}
+
+#[test]
+fn a_caller_who_may_not_change_a_password_cannot_test_a_guess() {
+    for is_match in [false, true] {
+        let outcome = with_ana_logged_in().and(granted("bob", "read", "*")).when("bob", change_password(is_match));
+        assert!(outcome.rejection().is_denial());
+        assert_eq!(login_failure(&outcome), None);
+    }
+}
+
 #[test]
 fn a_caller_cannot_create_a_user_with_policies_they_do_not_hold() {
     given([granted("eve", "identities", "*"), granted("bob", "read", "*")])
