@@ -87,6 +87,10 @@ def review_access(firm):
     firm.sh("ines", f"{review} --start {as_auditor}", DENIED)
     firm.sh("ines", f"{review} --start; holdfast machine create billing --policy application-staging")
     firm.sh("ines", f"{review} --keep ines@example.org", DENIED)
+    kept = firm.json("ines", f"{review} --keep group:admins")
+    assert [one["display_name"] for one in kept["entries"]] == ["nia@example.org (oidc)"]
+    [herself] = kept["left_pending"]
+    assert herself["display_name"] == "ines@example.org (oidc)" and "their own access" in herself["note"]
     firm.sh("ines", f"{review} --keep nia@example.org --remove dina@example.org,machine/billing --reason '=left' --yes")
     firm.sh("dina", "holdfast token get", NOT_AUTHENTICATED)
     pending = firm.json("nia", f"{review} --show --pending")["entries"]

@@ -3,11 +3,13 @@
 use super::views::{entry_to_proto, review_to_proto};
 use node_core::status::Refused;
 use node_domain::areas::AreaCommand;
+use node_domain::areas::entities::group_name;
 use node_domain::areas::reviews::{REVIEW_NAMES_MAX, ReviewsCommand};
 use node_domain::ids::{PrincipalName, Stamp};
-use node_domain::operation::Operation;
-use node_domain::review::EntryState;
-use node_domain::{Command, Rejection, State};
+use node_domain::operation::{Operation, SAFE_DEFAULTS_LEVEL};
+use node_domain::review::{EntryState, ReviewEntry};
+use node_domain::token::Token;
+use node_domain::{Command, ObjectKind, Rejection, State, limits};
 use node_services::api::{convert, people};
 use node_services::request::{Call, Caller, Committed, Reply, ServiceContext, served};
 use proto::v1;
@@ -28,9 +30,10 @@ struct Selection {
     state: Option<EntryState>,
 }
 
-/// The logins that a request's names resolve to.
+/// The logins and groups that a request's names resolve to.
 #[derive(Clone, Default)]
 struct Logins {
+    groups: Vec<String>,
     keep: Vec<PrincipalName>,
     remove: Vec<PrincipalName>,
 }
@@ -66,13 +69,23 @@ impl ReviewsService {
         let (caller, message) = self.0.receive_change(call, Operation::AccessReviewDecide);
         let logins = self.resolve(&caller, &message).await;
         let committed = self.0.submit(&caller, &message, logins.clone().map(|logins| decide_command(&message, logins))).await?;
-        let Logins { keep, remove } = logins?;
+        let Logins { groups, keep, remove } = logins?;
         let index = committed.index;
+        let token = caller.token_for_reply(&committed.view).ok().cloned();
         let decided = move |state: &State| {
             let review = state.areas().reviews.find(message.id)?;
             let names: BTreeSet<_> = keep.iter().chain(&remove).flat_map(|login| state.leaver(login).principals).collect();
-            let entries = names.iter().filter_map(|name| state.review_entry(review, name, state.stamp()));
-            Ok(v1::DecideReviewResponse { entries: entries.map(|entry| entry_to_proto(state, entry)).collect(), index })
+            let named = names.iter().filter_map(|name| state.review_entry(review, name, state.stamp()));
+            // The decisions are recorded, even if a group was deleted since.
+            let members = state.review_entries_of_groups(review, &groups, state.stamp()).unwrap_or_default();
+            let (pending, kept): (Vec<_>, Vec<_>) = members
+                .into_iter()
+                .filter(|entry| !names.contains(&entry.subject.name))
+                .partition(|entry| entry.state == EntryState::Pending);
+            let entries = named.chain(kept).take(PAGE_MAX).map(|entry| entry_to_proto(state, entry)).collect();
+            let left_pending =
+                pending.into_iter().take(PAGE_MAX).map(|entry| explain_pending(state, token.as_ref(), entry)).collect();
+            Ok(v1::DecideReviewResponse { entries, left_pending, index })
         };
         answer(committed, decided).await
     }
@@ -107,17 +120,47 @@ impl ReviewsService {
 impl Logins {
     fn parse(message: &v1::DecideReviewRequest) -> Result<Logins, Rejection> {
         let parse = |names: &[String]| names.iter().map(|name| PrincipalName::parse(name)).collect::<Result<Vec<_>, _>>();
-        Ok(Logins { keep: parse(&message.keep)?, remove: parse(&message.remove)? })
+        Ok(Logins { groups: Vec::new(), keep: parse(&message.keep)?, remove: parse(&message.remove)? })
     }
 }
 
 /// Runs off the async threads, because each email address is compared with all people.
 async fn find_logins(state: State, message: v1::DecideReviewRequest) -> Result<Logins, Rejection> {
     let found = raft::offload(move || {
-        let logins = |names: &[String]| names.iter().map(|name| login_named(&state, name)).collect::<Result<Vec<_>, _>>();
-        Ok(Logins { keep: logins(&message.keep)?, remove: logins(&message.remove)? })
+        let mut logins = Logins::default();
+        for name in &message.keep {
+            match group_named(&state, name)? {
+                Some(group) if logins.groups.contains(&group) => {}
+                Some(group) => logins.groups.push(group),
+                None => logins.keep.push(login_named(&state, name)?),
+            }
+        }
+        for name in &message.remove {
+            if group_name(name).is_some() && entry_named(&state, name).is_none() {
+                return Err(Rejection::invalid("a group can only be kept: name each person or machine to remove"));
+            }
+            logins.remove.push(login_named(&state, name)?);
+        }
+        Ok(logins)
     });
     found.await.map_err(|error| Rejection::NodeFault(error.to_string()))?
+}
+
+/// The group that `group:NAME` stands for. It comes before a token of that name, which a reviewer would otherwise keep by mistake.
+fn group_named(state: &State, name: &str) -> Result<Option<String>, Rejection> {
+    let Some(wanted) = group_name(name) else { return Ok(None) };
+    match state.find_group(wanted) {
+        Some(group) => state.check_feature(SAFE_DEFAULTS_LEVEL, "keeping a group").map(|()| Some(group.name().to_owned())),
+        None if entry_named(state, name).is_some() => Ok(None),
+        None => Err(Rejection::missing(ObjectKind::Group, wanted.chars().take(limits::QUOTE_BYTES_MAX).collect::<String>())),
+    }
+}
+
+/// A member of a kept group who is still pending, with the reason as its note.
+fn explain_pending(state: &State, reviewer: Option<&Token>, entry: ReviewEntry<'_>) -> v1::ReviewEntry {
+    let why = reviewer.and_then(|token| state.why_not_kept_by(token, &entry.subject));
+    let note = why.unwrap_or_else(|| format!("one request decides on at most {REVIEW_NAMES_MAX} names: keep the group again"));
+    v1::ReviewEntry { note, ..entry_to_proto(state, entry) }
 }
 
 /// Builds a response off the async threads, because it may look at all people and machines.
@@ -152,8 +195,7 @@ fn page(state: &State, selection: &Selection) -> Result<v1::ListReviewEntriesRes
 
 /// The name of an entry always means that entry, even if it is a token's name that is also a person's email address.
 fn login_named(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
-    let has_access = |login: &PrincipalName| state.review_subject(login, state.stamp()).is_some();
-    if let Some(login) = PrincipalName::parse(name).ok().filter(has_access) {
+    if let Some(login) = entry_named(state, name) {
         return Ok(login);
     }
     // The domain refuses a name without access, unless this is the retry of the request that removed it.
@@ -163,9 +205,18 @@ fn login_named(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
     }
 }
 
+fn entry_named(state: &State, name: &str) -> Option<PrincipalName> {
+    PrincipalName::parse(name).ok().filter(|login| state.review_subject(login, state.stamp()).is_some())
+}
+
 fn decide_command(message: &v1::DecideReviewRequest, logins: Logins) -> Command {
-    let Logins { keep, remove } = logins;
-    command(ReviewsCommand::Decide { id: message.id, keep, remove, reason: message.reason.clone() })
+    let Logins { groups, keep, remove } = logins;
+    let id = message.id;
+    let reason = message.reason.clone();
+    if groups.is_empty() {
+        return command(ReviewsCommand::Decide { id, keep, remove, reason });
+    }
+    command(ReviewsCommand::DecideWithGroups { id, groups, keep, remove, reason })
 }
 
 fn command(command: ReviewsCommand) -> Command {

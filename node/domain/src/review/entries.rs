@@ -4,10 +4,11 @@ use super::subjects::SortedNames;
 use crate::areas::offboarding::Leaver;
 use crate::areas::reviews::{REVIEW_DECISION_AGE_MS, Review, ReviewDecision, ReviewOutcome, ReviewSubject};
 use crate::ids::{PrincipalName, Stamp};
-use crate::rejection::Rejection;
+use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use crate::words::words;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::iter::Peekable;
 
 words! {
@@ -84,6 +85,29 @@ impl State {
             ReviewOutcome::Remove => (EntryState::Removed, String::new()),
         };
         Some(ReviewEntry { subject: decision.subject.clone(), state, decision: Some(decision), note })
+    }
+
+    /// The entries of the direct and indirect members of these groups, in order.
+    ///
+    /// # Errors
+    /// If a group does not exist, or has no member in the review.
+    pub fn review_entries_of_groups(
+        &self,
+        review: &Review,
+        groups: &[String],
+        now: Stamp,
+    ) -> Result<Vec<ReviewEntry<'_>>, Rejection> {
+        let mut entries = BTreeMap::new();
+        for name in groups {
+            let group = self.find_group(name).ok_or_else(|| Rejection::missing(ObjectKind::Group, name))?;
+            let logins = self.group_logins(group);
+            let mut members = logins.iter().filter_map(|login| self.review_entry(review, login, now)).peekable();
+            if members.peek().is_none() {
+                return Err(Rejection::invalid(format!("no member of the group {name} has access, so there is nobody to keep")));
+            }
+            entries.extend(members.map(|entry| (entry.subject.name.clone(), entry)));
+        }
+        Ok(entries.into_values().collect())
     }
 
     /// Whether the newest review has a decision under this name.

@@ -13,9 +13,24 @@ use serde::{Deserialize, Serialize};
 #[allow(missing_docs)]
 pub enum ReviewsCommand {
     Start,
-    Decide { id: u64, keep: Vec<PrincipalName>, remove: Vec<PrincipalName>, reason: String },
-    Finish { id: u64 },
+    Decide {
+        id: u64,
+        keep: Vec<PrincipalName>,
+        remove: Vec<PrincipalName>,
+        reason: String,
+    },
+    Finish {
+        id: u64,
+    },
     Read,
+    /// Like `Decide`, and also keeps the pending members of these groups whom the caller may review.
+    DecideWithGroups {
+        id: u64,
+        groups: Vec<String>,
+        keep: Vec<PrincipalName>,
+        remove: Vec<PrincipalName>,
+        reason: String,
+    },
 }
 
 /// Events of access reviews. New kinds are added at the end.
@@ -45,13 +60,15 @@ impl Described for ReviewsCommand {
     fn describe(&self) -> (Operation, String, String) {
         let operation = match self {
             ReviewsCommand::Start => Operation::AccessReviewStart,
-            ReviewsCommand::Decide { .. } => Operation::AccessReviewDecide,
+            ReviewsCommand::Decide { .. } | ReviewsCommand::DecideWithGroups { .. } => Operation::AccessReviewDecide,
             ReviewsCommand::Finish { .. } => Operation::AccessReviewFinish,
             ReviewsCommand::Read => Operation::AccessReviewRead,
         };
         let subject = match self {
             // A refusal names the first of the people or machines, as a decision would.
-            ReviewsCommand::Decide { keep, remove, .. } => remove.iter().chain(keep).next().map_or(PATH, PrincipalName::as_str),
+            ReviewsCommand::Decide { keep, remove, .. } | ReviewsCommand::DecideWithGroups { keep, remove, .. } => {
+                remove.iter().chain(keep).next().map_or(PATH, PrincipalName::as_str)
+            }
             _ => PATH,
         };
         (operation, String::new(), subject.to_owned())

@@ -12,10 +12,13 @@ use crate::event::Event;
 use crate::identity::{IdentityCommand, LoginSource};
 use crate::ids::PrincipalName;
 use crate::limits;
+use crate::operation::Operation;
 use crate::rejection::{Rejection, SYSTEM};
-use crate::review::ReviewProgress;
+use crate::review::{EntryState, ReviewProgress};
 use crate::state::State;
+use crate::token::Token;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 type Events = Result<Vec<Event>, Rejection>;
 
@@ -25,10 +28,17 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &ReviewsCommand) -> Deci
     let events = match command {
         ReviewsCommand::Read => vec![Event::Observed { operation, environment: None, subject }],
         ReviewsCommand::Start => start(ctx.state)?,
-        ReviewsCommand::Decide { id, keep, remove, reason } => {
-            check_limits(ctx.state, keep, remove, reason)?;
-            let id = open_review(ctx.state, *id)?.id;
-            record_decisions(ctx, id, subjects(ctx, keep, remove)?, reason.trim())?
+        ReviewsCommand::Decide { id, keep, remove, reason } => decide_names(ctx, *id, keep, remove, reason)?,
+        ReviewsCommand::DecideWithGroups { id, groups, keep, remove, reason } => {
+            let members =
+                members_to_keep(ctx, open_review(ctx.state, *id)?, groups, &[keep.as_slice(), remove.as_slice()].concat())?;
+            let keep = [keep.as_slice(), members.as_slice()].concat();
+            if keep.is_empty() && remove.is_empty() {
+                // Groups overlap, so it is no error that all members are decided already.
+                vec![Event::Observed { operation: Operation::AccessReviewRead, environment: None, subject }]
+            } else {
+                decide_names(ctx, *id, &keep, remove, reason)?
+            }
         }
         ReviewsCommand::Finish { id } => finish(ctx, open_review(ctx.state, *id)?)?,
     };
@@ -52,6 +62,54 @@ fn start(state: &State) -> Events {
         dropped.extend((newer + 1 >= REVIEWS_MAX || retained > RETAINED_DECISIONS_MAX).then_some(review.id));
     }
     Ok(vec![to_event(ReviewsEvent::Started { id: newest.map_or(1, |review| review.id + 1), dropped })])
+}
+
+fn decide_names(ctx: &RequestContext<'_>, id: u64, keep: &[PrincipalName], remove: &[PrincipalName], reason: &str) -> Events {
+    check_limits(ctx.state, keep, remove, reason)?;
+    let id = open_review(ctx.state, id)?.id;
+    record_decisions(ctx, id, subjects(ctx, keep, remove)?, reason.trim())
+}
+
+/// The pending members whom the caller may keep, as many as fit beside those that the request names. If it would decide nothing
+/// else, a member whom the caller may not review is a denial.
+fn members_to_keep(
+    ctx: &RequestContext<'_>,
+    review: &Review,
+    groups: &[String],
+    named: &[PrincipalName],
+) -> Result<Vec<PrincipalName>, Rejection> {
+    let entries = ctx.state.review_entries_of_groups(review, groups, ctx.context.stamp)?;
+    let pending = entries.into_iter().filter(|entry| entry.state == EntryState::Pending).map(|entry| entry.subject);
+    let mut members = Vec::new();
+    let mut first_denial = None;
+    for subject in pending.filter(|subject| !named.iter().any(|login| subject.logins.contains(login))) {
+        if members.len() + named.len() >= REVIEW_NAMES_MAX {
+            break;
+        }
+        match ctx.why_not_reviewer(&subject, ReviewOutcome::Keep) {
+            Some(why) => first_denial = first_denial.or_else(|| Some(denial(ctx, ctx.state.label(&subject.name), why))),
+            None => members.push(subject.name),
+        }
+    }
+    match first_denial {
+        Some(rejection) if members.is_empty() && named.is_empty() => Err(rejection),
+        _ => Ok(members),
+    }
+}
+
+impl State {
+    /// Why the holder of this token cannot keep a subject in a review. `None` if they can.
+    #[must_use]
+    pub fn why_not_kept_by(&self, token: &Token, subject: &ReviewSubject) -> Option<String> {
+        let context = Context::at(self.stamp());
+        let token = Arc::new(token.clone());
+        RequestContext { state: self, context: &context, token: &token }.why_not_reviewer(subject, ReviewOutcome::Keep)
+    }
+}
+
+fn denial(ctx: &RequestContext<'_>, subject: String, why: String) -> Rejection {
+    let principal = ctx.token.principal.to_string();
+    Rejection::Denied { principal, capability: "review".into(), subject, environment: SYSTEM.into(), why }
 }
 
 fn check_limits(state: &State, keep: &[PrincipalName], remove: &[PrincipalName], reason: &str) -> Result<(), Rejection> {
@@ -87,14 +145,7 @@ fn subjects(
             return Err(Rejection::invalid(format!("{label} is not a person, machine or token holder who has access")));
         };
         if let Some(why) = ctx.why_not_reviewer(&subject, outcome) {
-            let principal = ctx.token.principal.to_string();
-            return Err(Rejection::Denied {
-                principal,
-                capability: "review".into(),
-                subject: label,
-                environment: SYSTEM.into(),
-                why,
-            });
+            return Err(denial(ctx, label, why));
         }
         if found.insert(subject.name.clone(), (subject, outcome)).is_some_and(|(_, earlier)| earlier != outcome) {
             return Err(Rejection::invalid(format!("{label} cannot be both kept and removed")));

@@ -28,6 +28,7 @@ Examples:
   holdfast policy review --start
   holdfast policy review --show --pending
   holdfast policy review --keep ben@example.org,machine/billing --remove raj@example.org --reason 'checked with the team leads'
+  holdfast policy review --keep group:engineering --reason 'confirmed by its lead'
   holdfast policy review --finish
   holdfast policy review --show --out review.csv
 

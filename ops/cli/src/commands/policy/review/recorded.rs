@@ -33,7 +33,7 @@ pub(super) struct Recorded {
     /// Write what is shown to this .csv or .json file, replacing it.
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
-    /// Keep the access of these people and machines.
+    /// Keep the access of these people and machines; group:NAME keeps the pending members whom you may review.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     keep: Vec<String>,
     /// Disable these people, delete these machines, and revoke their tokens.
@@ -103,9 +103,14 @@ impl Recorded {
             v1::DecideReviewRequest { id: 0, keep: self.keep, remove: self.remove, reason: self.reason.unwrap_or_default() };
         let decided = session.client().await?.reviews().decide(request).await.context(|| "record the decisions".to_owned())?;
         let entries: Vec<_> = decided.entries.iter().map(render::entry_to_json).collect();
-        session
-            .out
-            .show(&json!({ "entries": entries, "index": decided.index }), |out| render::write_entries(out, &decided.entries))
+        let left_pending: Vec<_> = decided.left_pending.iter().map(render::entry_to_json).collect();
+        let document = json!({ "entries": entries, "left_pending": left_pending, "index": decided.index });
+        let rows = [decided.entries.as_slice(), decided.left_pending.as_slice()].concat();
+        session.out.show(&document, |out| render::write_entries(out, &rows))?;
+        if !decided.left_pending.is_empty() {
+            session.out.note(&format!("members who are still pending: {}. Their notes say why", decided.left_pending.len()));
+        }
+        Ok(())
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod completion;
 mod golden;
+mod groups;
 mod reviewers;
 
 use super::*;
