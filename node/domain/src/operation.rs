@@ -131,17 +131,17 @@ table! {
     TokenUse = 56 "token.use" nothing Credential Admin Replayed,
     /// Write a policy.
     PolicyPut = 60 "policy.put" Policies AccessChange Admin Shown,
-    /// Read a policy.
+    /// Read a policy. `audit` is enough too.
     PolicyRead = 61 "policy.read" Policies Query Allowed,
-    /// List policies.
+    /// List policies. `audit` is enough too.
     PolicyList = 62 "policy.list" Policies Query Allowed,
     /// Delete a policy.
     PolicyDelete = 63 "policy.delete" Policies AccessChange Admin,
     /// Write a role.
     RolePut = 64 "role.put" Policies AccessChange Admin Shown,
-    /// Read a role.
+    /// Read a role. `audit` is enough too.
     RoleRead = 65 "role.read" Policies Query Allowed,
-    /// List roles.
+    /// List roles. `audit` is enough too.
     RoleList = 66 "role.list" Policies Query Allowed,
     /// Delete a role.
     RoleDelete = 67 "role.delete" Policies AccessChange Admin,
@@ -149,7 +149,7 @@ table! {
     PolicyTest = 68 "policy.test" Policies Query Allowed,
     // It reads the journal, so it also requires `audit`.
     /// Replay past requests from the journal against a changed policy.
-    PolicySimulate = 69 "policy.simulate" Policies Query Allowed,
+    PolicySimulate = 69 "policy.simulate" Audit Query Allowed,
     /// Search the journal.
     AuditQuery = 70 "audit.query" Audit Query Allowed OfJournal,
     /// Follow the journal.
@@ -283,7 +283,7 @@ table! {
     CubbyholeDelete = 145 "cubbyhole.delete" nothing Action Allowed,
     /// Raise an alert. Recorded with the request that caused it, or by a node.
     AlertRaise = 170 "alert.raise" nothing Progress Admin,
-    /// List alerts.
+    /// List alerts. `audit` is enough too.
     AlertList = 171 "alert.list" Alerts Query Allowed,
     /// Acknowledge an alert.
     AlertAcknowledge = 172 "alert.acknowledge" Alerts Action Admin,

@@ -16,6 +16,23 @@ import unittest.mock
 from harness import REPOSITORY, Case, Cluster, until
 
 VERIFIERS = ("holdfast audit verify", f"python3 {REPOSITORY}/ops/audit/verify-audit.py")
+# The files whose texts appear in a report.
+REPORT_TEXTS = (
+    "ops/cli/report/*",
+    "ops/cli/src/commands/audit/report/**/*.rs",
+    "node/areas/src/proofs/checks.rs",
+    "node/areas/src/proofs/leavers.rs",
+)
+
+
+def recommended_commands():
+    """The commands that a report tells its reader to run. A sentence that begins with "An administrator" is for someone else."""
+    commands = set()
+    for path in (path for pattern in REPORT_TEXTS for path in REPOSITORY.glob(pattern)):
+        text = re.sub(r"(?m)^\s*(//|# |\{#).*", "", path.read_text().partition("#[cfg(test)]")[0])
+        text = re.sub(r"An administrator [^.`]*`[^`]*`", "", re.sub(r"\\\n\s*", "", text))
+        commands.update(re.findall(r"(?m)(?:`|<code>|: |^ +)(holdfast [a-z][^`<\n]*)", text))
+    return commands
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
@@ -139,6 +156,32 @@ class Proofs(Case):
         self.fails(8, "report.html was changed", "holdfast audit verify --report report")
         self.write("report/argparse.py", "raise SystemExit(0)")
         self.fails(1, "report.html was changed", f"cd report; {steps[2]}")
+
+    def test_the_starter_auditor_may_run_what_a_report_recommends_and_changes_nothing(self):
+        self.put("password", "hunter2-value")
+        self.sh("""set -e; holdfast policy init; holdfast policy review --start
+            holdfast token create $APP --policy auditor --ttl 1h --out token""")
+        auditor = {"HOLDFAST_TOKEN": self.read("token").strip()}
+        self.sh("holdfast audit report --framework soc2 --since 1d --out report", **auditor)
+        self.sh("cd report; holdfast audit prove 1 --checkpoint checkpoint.txt --out proof", **auditor)
+        period = json.loads(self.read("report/report.json"))["period"]
+        examples = {"{{ period.since }}": period["since"], "{{ period.until }}": period["until"], "FILE": "proof"}
+        commands = recommended_commands()
+        self.assertLessEqual({"holdfast policy review --show", "holdfast audit inventory"}, commands)
+        reads = ["alert list", "policy expiring", "policy list", "policy get administrator", "role list"]
+        # Keys and exports come first, because other commands need their files.
+        for command in sorted([*commands, *(f"holdfast {read}" for read in reads)], key=lambda line: "--out" not in line):
+            line = functools.reduce(lambda text, example: text.replace(*example), examples.items(), command)
+            line = re.sub(r"\{\w*\}|NAME|(?<=holdfast offboard)$", " $APP", line)
+            line = re.sub(r"--bundle$", "--bundle period.hfj", line)
+            with self.subTest(line):
+                done = self.attempt(f"cd report; {line}", **auditor)
+                # Findings and gaps have their own exit codes. These mean a wrong command, and a denial.
+                self.assertNotIn(done.returncode, (2, 4, 5), done.stderr)
+                self.assertNotIn(f"{self.app} may not", done.stderr)
+                self.assertNotIn("hunter2-value", done.stdout + done.stderr)
+        for change in ("policy delete developer", "alert test", "policy review --finish", "user lockout --period 30m"):
+            self.fails(4, "", f"holdfast {change}", HOLDFAST_YES="true", **auditor)
 
     def record_report(self, folder):
         """Records a changed folder, as anyone with the `audit` capability can."""

@@ -144,7 +144,8 @@ impl Scope<'_> {
             return check("lockout", None, Some("The setting was changed after the period.".to_owned()));
         }
         let length = duration::exact(lockout.period_ms());
-        let failure = format!("A lockout lasts {length}. Change that with `holdfast user lockout --period 30m`.");
+        let failure =
+            format!("A lockout lasts {length}. An administrator can change that with `holdfast user lockout --period 30m`.");
         let changed = lockout.changed().filter(|changed| *changed > self.period.start);
         let gap = changed.map(|_| format!("The setting became {length} during the period, and may have been shorter before."));
         let provider_gap =

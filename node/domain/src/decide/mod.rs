@@ -271,7 +271,7 @@ fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
         Command::RevokeToken { accessor } => ctx.revoke_token(accessor),
         Command::PutPolicy { name, rules } => ctx.put_policy(name, rules),
         Command::ReadPolicy { name } => ctx.read_policy(&name),
-        Command::ListPolicies => ctx.observe_system(Capability::Policies, Operation::PolicyList, String::new()),
+        Command::ListPolicies => ctx.list_system(Capability::Policies, Operation::PolicyList),
         Command::DeletePolicy { name } => ctx.delete_policy(name),
         Command::AwaitPolicy { name } => ctx.ensure_policy(name),
         Command::Audit { operation, subject } => ctx.query_journal(operation, subject),
@@ -282,7 +282,7 @@ fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
         }
         Command::PutRole { name, description, policies } => ctx.put_role(name, description, policies),
         Command::ReadRole { name } => ctx.read_role(&name),
-        Command::ListRoles => ctx.observe_system(Capability::Policies, Operation::RoleList, String::new()),
+        Command::ListRoles => ctx.list_system(Capability::Policies, Operation::RoleList),
         Command::DeleteRole { name } => ctx.delete_role(name),
         Command::TestPolicy(request) => ctx.test_policy(&request),
         Command::SimulatePolicy { name, rules } => ctx.simulate_policy(&name, &rules),

@@ -92,6 +92,19 @@ impl RequestContext<'_> {
         Ok((vec![Event::Observed { operation, environment: None, subject: permit.subject }], CommandReply::Done))
     }
 
+    /// Authorizes a read of something that the audit log shows too. `audit` on the system is enough, unless a rule denies `capability`.
+    pub(crate) fn permit_system_read(&self, capability: Capability, subject: &str) -> Result<(), Rejection> {
+        let Err(denial) = self.permit_system(capability, subject) else { return Ok(()) };
+        let is_denied_by_rule = matches!(self.state.evaluate(&self.access(), capability, None, subject), Verdict::Denied(_));
+        if is_denied_by_rule || self.permit_system(Capability::Audit, "").is_err() { Err(denial) } else { Ok(()) }
+    }
+
+    /// Decides a listing that [`Self::permit_system_read`] authorizes.
+    pub(crate) fn list_system(&self, capability: Capability, operation: Operation) -> DecideResult {
+        self.permit_system_read(capability, "")?;
+        Ok((vec![Event::Observed { operation, environment: None, subject: String::new() }], CommandReply::Done))
+    }
+
     /// Any valid token may make a node catch up with the leader before it responds.
     pub(super) fn catch_up(&self) -> DecideResult {
         let event = Event::Observed { operation: Operation::CatchUp, environment: None, subject: String::new() };

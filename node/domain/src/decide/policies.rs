@@ -57,7 +57,7 @@ impl RequestContext<'_> {
     pub(super) fn read_policy(&self, name: &PolicyName) -> DecideResult {
         // A policy's holder may read it.
         if !self.holds_policy(name) {
-            self.permit_system(Capability::Policies, name.as_str())?;
+            self.permit_system_read(Capability::Policies, name.as_str())?;
         }
         self.state.policies.get(name).ok_or_else(|| Rejection::missing(ObjectKind::Policy, name))?;
         Ok(observed(Operation::PolicyRead, name.to_string()))
@@ -102,7 +102,7 @@ impl RequestContext<'_> {
 
     pub(super) fn read_role(&self, name: &RoleName) -> DecideResult {
         if !self.token.roles.contains(name) {
-            self.permit_system(Capability::Policies, name.as_str())?;
+            self.permit_system_read(Capability::Policies, name.as_str())?;
         }
         self.state.roles.get(name).ok_or_else(|| Rejection::missing(ObjectKind::Role, name))?;
         Ok(observed(Operation::RoleRead, name.to_string()))
@@ -135,7 +135,7 @@ impl RequestContext<'_> {
 
     /// Authorizes a simulation of a policy change, which reads both policies and the journal.
     pub(super) fn simulate_policy(&self, name: &PolicyName, rules: &[Rule]) -> DecideResult {
-        self.permit_system(Capability::Policies, name.as_str())?;
+        self.permit_system_read(Capability::Policies, name.as_str())?;
         self.permit_system(Capability::Audit, "")?;
         check_rules(rules)?;
         Ok(observed(Operation::PolicySimulate, name.to_string()))

@@ -7,7 +7,7 @@ macro_rules! administration {
             PolicyGrant = 980 "policy.grant" Identities AccessChange Never NotReplayed,
             /// Remove the record of a temporary grant or a delegation, because it has expired, was replaced, or was ended early.
             PolicyGrantEnd = 981 "policy.grant-end" nothing Progress Admin,
-            /// List temporary grants and delegations.
+            /// List temporary grants and delegations. `audit` is enough too.
             PolicyGrantList = 982 "policy.grants" Identities Query Allowed,
             /// Confirm that a login is independent of those who invited or reset it, or admit a workload as an approver. Without an approval, only the root token may.
             UserConfirm = 983 "user.confirm" Identities Action Never,

@@ -141,9 +141,13 @@ impl Requirement {
             | Operation::EnvironmentUnseal
             | Operation::KeyRotate
             | Operation::RuleCheck => in_system(environment),
-            Operation::PersonList => {
+            Operation::PersonList | Operation::PolicyGrantList => {
                 Requirement::All(vec![Permission::new(&[Capability::Identities, Capability::Audit], None, "")])
             }
+            Operation::PolicyRead | Operation::PolicyList | Operation::RoleRead | Operation::RoleList => {
+                Requirement::All(vec![permission(&[Capability::Policies, Capability::Audit])])
+            }
+            Operation::AlertList => Requirement::All(vec![permission(&[Capability::Alerts, Capability::Audit])]),
             // The recorded subject is the query, not a path.
             operation if operation.is_journal_query() => in_system(""),
             Operation::AuditProve | Operation::AuditReport => in_system(""),

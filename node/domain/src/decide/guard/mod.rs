@@ -27,7 +27,7 @@ use crate::state::State;
 impl RequestContext<'_> {
     pub(crate) fn decide_guard(&self, command: GuardCommand) -> DecideResult {
         match command {
-            GuardCommand::ListAlerts => self.observe_system(Capability::Alerts, Operation::AlertList, String::new()),
+            GuardCommand::ListAlerts => self.list_system(Capability::Alerts, Operation::AlertList),
             GuardCommand::Acknowledge { alert } => self.acknowledge(alert),
             GuardCommand::TestAlert { severity, text } => self.test_alert(severity, text),
             GuardCommand::ListSinks => self.observe_system(Capability::Alerts, Operation::SinkList, String::new()),

@@ -316,7 +316,7 @@ impl Model {
         match request {
             Request::ListEnvironments | Request::LookupSelf => read_only,
             Request::ListTokens => self.authorize(caller, "tokens", None, "").and(read_only),
-            Request::ListPolicies => self.authorize(caller, "policies", None, "").and(read_only),
+            Request::ListPolicies => self.authorize_policy_read(caller, "").and(read_only),
             // The audit permission is not scoped to a path.
             Request::Audit => self.authorize(caller, "audit", None, "").and(read_only),
             Request::Cluster { node } => self.authorize(caller, "cluster", None, &format!("node-{node}")).and(read_only),
@@ -344,7 +344,7 @@ impl Model {
             Request::PutPolicy { name, rules } => self.put_policy(caller, name, rules),
             Request::ReadPolicy { name } => {
                 if !caller.policies.contains(name) {
-                    self.authorize(caller, "policies", None, name)?;
+                    self.authorize_policy_read(caller, name)?;
                 }
                 if self.policies.iter().any(|policy| policy.name == *name) { read_only } else { Err(ModelError::NotFound) }
             }
@@ -374,6 +374,16 @@ impl Model {
             }
         }
         if allowed { Ok(()) } else { Err(ModelError::Denied) }
+    }
+
+    /// `audit` replaces `policies`, unless a rule denies that.
+    fn authorize_policy_read(&self, caller: &Token, name: &str) -> Result<(), ModelError> {
+        let held = self.policies.iter().filter(|policy| caller.policies.contains(&policy.name)).flat_map(|policy| &policy.rules);
+        let mut denials = held.filter(|rule| rule.deny && rule.environment.is_none() && rule.words.contains(&"policies"));
+        if denials.any(|rule| matches_pattern(&rule.pattern, name)) {
+            return Err(ModelError::Denied);
+        }
+        self.authorize(caller, "policies", None, name).or_else(|_| self.authorize(caller, "audit", None, ""))
     }
 
     /// Checks that the rules allow listing some path under the prefix, whether or not a secret exists there.

@@ -209,10 +209,21 @@ fn every_allowed_caller_holds_the_capability_that_the_operation_maps_to() {
             let fresh = *operation == Operation::SecretPut && holds("create");
             let shows_proxy =
                 matches!(operation, Operation::ProxyRead | Operation::ProxyList) && (holds("governance") || holds("audit"));
-            assert!(fresh || shows_proxy || holds(capability.word()), "{who} {}", operation.word());
+            let audits = READABLE_WITH_AUDIT.contains(operation) && holds("audit");
+            assert!(fresh || shows_proxy || audits || holds(capability.word()), "{who} {}", operation.word());
         }
     }
 }
+
+/// Reads for which `audit` replaces their own capability.
+const READABLE_WITH_AUDIT: &[Operation] = &[
+    Operation::PolicyRead,
+    Operation::PolicyList,
+    Operation::RoleRead,
+    Operation::RoleList,
+    Operation::AlertList,
+    Operation::PolicyGrantList,
+];
 
 /// Whether it depends on who the caller is, and on no capability.
 fn is_by_identity(operation: &Operation) -> bool {
@@ -237,7 +248,6 @@ fn every_mapped_capability_is_held_by_an_allowed_caller_in_the_table() {
 
 /// Operations that need the root token, or two permissions that no caller in the table has together.
 const ROOT_ONLY: &[Operation] = &[
-    Operation::PolicySimulate,
     Operation::UserConfirm,
     Operation::SnapshotRestore,
     Operation::SchedulePut,

@@ -212,8 +212,18 @@ fn a_cached_result_for_one_holder_is_never_returned_for_another() {
 }
 
 #[test]
-fn simulating_needs_policies_and_the_journal() {
-    given([granted("ana", "policies", "*"), granted("bob", "policies audit", "*")])
+fn an_auditor_reads_policies_unless_a_rule_denies_that_and_changes_none() {
+    let policies = [done(put_policy("open", vec![])), done(put_policy("hidden", vec![]))];
+    let world = policies.into_iter().fold(given([granted("eve", "audit", "*"), denied("eve", "policies", "hidden")]), World::and);
+    let world = world.when("eve", read_policy("open")).then_is_done();
+    for request in [read_policy("hidden"), simulate_policy("hidden", vec![]), put_policy("open", vec![])] {
+        assert!(world.clone().when("eve", request).rejection().is_denial());
+    }
+}
+
+#[test]
+fn simulating_needs_the_journal() {
+    given([granted("ana", "policies", "*"), granted("bob", "audit", "*")])
         .when("ana", simulate_policy("p", vec![]))
         .then_denies("ana may not read the journal: no rule allows it")
         .then_records(["policy.simulate - p denied"])

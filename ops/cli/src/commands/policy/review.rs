@@ -33,7 +33,7 @@ Examples:
   holdfast policy review --show --out review.csv
 
 A proposal keeps what any holder of the policy has used. It drops other capabilities, and narrows `*` to the environments and top-level
-folders that were used. Each is checked as by `policy simulate`. It requires `policies` and `audit`.
+folders that were used. Each is checked as by `policy simulate`. It requires `audit`, and --apply also `policies`.
 In a recorded review, reviewers keep or remove each person and machine. That requires `identities`, and reading it requires `audit`.
 Nobody can review their own access, so it takes two reviewers.";
 

@@ -18,7 +18,7 @@ Examples:
 
 The newest records of the audit log are evaluated under the current and the proposed rules, with the token, address and time of
 each request. If a token is gone, the next login of its user stands in for it, where that explains the recorded outcome. Other
-such records are only counted. It requires `policies` and `audit`.";
+such records are only counted. It requires `audit`.";
 
 /// The arguments of `holdfast policy simulate`.
 #[derive(Args)]

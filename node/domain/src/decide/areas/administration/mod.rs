@@ -42,15 +42,13 @@ use crate::state::State;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &AdministrationCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    if !matches!(command, AdministrationCommand::EndGrant { .. }) {
-        ctx.permit_system(Capability::Identities, &subject).map_err(|denial| match command {
-            AdministrationCommand::ListGrants => denial,
-            _ => denial.with_detail("; to request it for your own login, add --propose"),
-        })?;
+    if !matches!(command, AdministrationCommand::EndGrant { .. } | AdministrationCommand::ListGrants) {
+        ctx.permit_system(Capability::Identities, &subject)
+            .map_err(|denial| denial.with_detail("; to request it for your own login, add --propose"))?;
     }
     let events = match command {
         AdministrationCommand::Grant(grant) => grants::apply_directly(ctx, grant)?,
-        AdministrationCommand::ListGrants => vec![Event::Observed { operation, environment: None, subject }],
+        AdministrationCommand::ListGrants => ctx.list_system(Capability::Identities, operation)?.0,
         AdministrationCommand::EndGrant { grantee, policies } => early_end::decide(ctx, grantee.as_ref(), policies)?,
         AdministrationCommand::Confirm(user) => {
             confirmation::check_root_token(ctx, format!("user {user}"), user.as_str())?;

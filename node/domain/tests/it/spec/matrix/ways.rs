@@ -135,7 +135,7 @@ ways! {
     PromotionApprove { "names of fields that differ": Permission(HOME, "approve"), }
     PromotionReject { "names of fields that differ": Permission(HOME, "approve"), }
     PromotionApply { "the value, in another environment": Permission(STAGING, "read"), }
-    AlertList { "which environments have the same value, where a rule says so": Permission(SYSTEM, "alerts"), }
+    AlertList { "which environments have the same value, where a rule says so": Permission(SYSTEM, "alerts audit"), }
     SinkPut { "which environments have the same value, where a rule says so": Permission(SYSTEM, "alerts"), }
     RuleCheck { "which environments have the same value": Permission(SYSTEM, "governance"), }
     RulePut { "whether values that others put from now on fit the rule": Permission(SYSTEM, "governance"), }
