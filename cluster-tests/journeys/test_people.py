@@ -159,7 +159,10 @@ def test_a_report_lists_a_person_with_the_policies_of_their_groups(people, users
 def test_a_person_is_signed_out_logs_in_again_and_leaves_at_their_end_date(company, people):
     def listed():
         # lee may audit, but does not manage identities.
-        [row] = [row for row in company.json("lee", "holdfast user list --all")["people"] if login in row["logins"]]
+        rows = company.json("lee", "holdfast user list --all")["people"]
+        names = [(row["display_name"] or row["name"]).lower() for row in rows]
+        assert names == sorted(names)
+        [row] = [row for row in rows if login in row["logins"]]
         return row
 
     def has_left():

@@ -76,15 +76,21 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
         }
         request.cursor = page.next_cursor;
     };
+    // The server's pages are ordered by principal, which for a provider's login is an opaque subject.
+    people.sort_by_cached_key(|person| shown_name(person).to_lowercase());
     let documents: Vec<Value> = people.iter().map(to_json).collect();
     session.out.show(&json!({ "people": documents, "activity_tracked_since": time::utc(tracked_since_ms) }), |out| {
         let row = |person: &v1::ListedPerson| {
-            let name = if person.display_name.is_empty() { &person.name } else { &person.display_name };
+            let name = shown_name(person).to_owned();
             let ends = time::local(person.ends_at_ms);
-            [name.clone(), person.state.clone(), ends, time::local(person.last_active_at_ms), person.logins.join(", ")]
+            [name, person.state.clone(), ends, time::local(person.last_active_at_ms), person.logins.join(", ")]
         };
         table::rows(out, &["PERSON", "STATE", "END DATE", "LAST ACTIVE", "LOGINS"], people.iter().map(row))
     })
+}
+
+fn shown_name(person: &v1::ListedPerson) -> &str {
+    if person.display_name.is_empty() { &person.name } else { &person.display_name }
 }
 
 fn to_json(person: &v1::ListedPerson) -> Value {
