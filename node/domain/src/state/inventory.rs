@@ -185,10 +185,10 @@ impl State {
     fn owned_item(&self, person: &Leaver, item: Item) -> Option<Item> {
         let ownership = self.ownership(&item.id)?;
         let note = match person.principals.contains(&ownership.owner) {
-            true if ownership.is_owner_deleted => format!("; set up before {} was deleted", ownership.owner),
+            true if ownership.is_owner_deleted => format!("; set up before {} was deleted", self.label(&ownership.owner)),
             true => String::new(),
             false if person.principals.contains(&ownership.editor) => {
-                format!("; owned by {}, last changed by {}", ownership.owner, ownership.editor)
+                format!("; owned by {}, last changed by {}", self.label(&ownership.owner), self.label(&ownership.editor))
             }
             false => return None,
         };

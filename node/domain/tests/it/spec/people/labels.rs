@@ -58,3 +58,22 @@ fn the_records_about_a_person_are_those_of_their_logins_and_their_entity() {
         assert!(world.state.audit_subjects(subject).unwrap().is_empty(), "{subject}");
     }
 }
+
+#[test]
+fn an_offboarding_names_the_owner_and_the_editor_of_an_object() {
+    let schedule = || {
+        let never = node_domain::rotation::When::Never;
+        rotation::ask(rotation::put_schedule(rotation::schedule(rotation::of("app/db"), never)))
+    };
+    let facts = [
+        done(put_policy("basic", vec![rule("read list create update metadata governance", "*")])),
+        done(sso("ben")),
+        done(sso("ana")),
+        by("ben", schedule()),
+        by("ana", schedule()),
+    ];
+    let state = facts.into_iter().fold(company(), World::and).state;
+    let details: Vec<String> = state.inventory(&state.leaver(&principal(ANA))).into_iter().map(|item| item.detail).collect();
+    let expected = "owned by ben@example.org (oidc), last changed by ana@example.org (oidc)";
+    assert!(details.iter().any(|detail| detail.ends_with(expected)), "{details:?}");
+}
