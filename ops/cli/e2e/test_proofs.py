@@ -83,6 +83,14 @@ class Proofs(Case):
         self.assertIn("NOT VERIFIED", self.fails(9, "--expect-head", verify, HOLDFAST_CONFIG="").stdout)
         self.sh(f"{verify} --expect-head {head['chain']}", HOLDFAST_CONFIG="")
 
+    def test_a_failed_export_leaves_no_file_and_none_replaces_one(self):
+        done = self.attempt("mkdir exports; trap '' XFSZ; ulimit -f 1; holdfast audit export --out exports/all")
+        self.assertIn("cannot write exports/all", done.stderr)
+        self.assertEqual(self.sh("ls -A exports"), "")
+        self.sh("cd exports; holdfast audit export --out all")
+        self.assertIn("cannot write exports/all", self.attempt("holdfast audit export --out exports/all").stderr)
+        self.assertEqual(self.sh("ls -A exports"), "all\n")
+
     def test_a_proof_verifies_offline_however_it_was_saved(self):
         self.put("password", "hunter2-value")
         record = self.records("--subject $APP/password --operation secret.put")[0]["seq"]

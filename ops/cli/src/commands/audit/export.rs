@@ -1,9 +1,10 @@
 //! `holdfast audit export`: writes audit records to a bundle for offline verification.
 
 use std::{
-    fs::File,
-    io::{BufWriter, Write},
-    path::PathBuf,
+    fs::{File, Permissions},
+    io::{self, BufWriter, Write},
+    os::unix::fs::PermissionsExt,
+    path::{Path, PathBuf},
 };
 
 use clap::Args;
@@ -11,6 +12,7 @@ use futures::StreamExt;
 use proto_client::{Client, v1};
 use proto_record::chain::{self, Link};
 use serde_json::json;
+use tempfile::NamedTempFile;
 
 use super::{checkpoint, completeness, signed_bundle::boundary_proof_paths};
 use crate::{
@@ -118,9 +120,9 @@ impl Export {
         let archived = head.note_archived(first, session);
         let before = link_before(&node, &head, first).await?;
         let header = Header::new(&head.cluster, head.message.epoch, first, last, before.as_ref());
-        let failed = |error: std::io::Error| Failure::io(format!("cannot write {}", self.out.display()), &error);
+        let failed = |error: io::Error| Failure::io(format!("cannot write {}", self.out.display()), &error);
         let mut records = stream_records(&node, first, last).await?;
-        let file = File::create_new(&self.out).map_err(failed)?;
+        let (file, partial) = create_partial(&self.out).map_err(failed)?.into_parts();
         let mut bundle = Writer::new(BufWriter::new(file), &header).map_err(failed)?;
         let bar = session.out.progress(last + 1 - first, "exporting");
         let mut link = Link::default();
@@ -132,6 +134,7 @@ impl Export {
         }
         let mut file = bundle.finish().map_err(failed)?;
         file.flush().and_then(|()| file.get_ref().sync_all()).map_err(failed)?;
+        partial.persist_noclobber(&self.out).map_err(|refused| failed(refused.error))?;
         bar.finish_and_clear();
         for (path, text) in &proofs {
             let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
@@ -162,6 +165,20 @@ impl Export {
         let response = node.proofs().prove(request).await.context(|| "prove the first and last record".to_owned())?;
         Ok(paths.into_iter().zip(response.proofs.into_iter().map(|proof| proof.text)).collect())
     }
+}
+
+/// Creates a file beside `bundle` that is removed unless it is renamed. A truncated bundle would later look as if it was tampered with.
+fn create_partial(bundle: &Path) -> io::Result<NamedTempFile> {
+    if bundle.symlink_metadata().is_ok() {
+        return Err(rustix::io::Errno::EXIST.into());
+    }
+    let folder = bundle.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    // The umask applies, as for any new file.
+    tempfile::Builder::new()
+        .prefix("audit-export-")
+        .suffix(".partial")
+        .permissions(Permissions::from_mode(0o666))
+        .tempfile_in(folder)
 }
 
 /// Returns the number of the first record at or after `from_ms`.
