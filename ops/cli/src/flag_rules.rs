@@ -118,6 +118,7 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("login", &["audience"], &["cloud"], "without --cloud"),
     needs("login", &["jwt-file", "cloud"], &["issuer"], "without --issuer"),
     needs("login", &["out"], &["!output=raw"], "with -o raw, which prints the token"),
+    needs("offboard", &["emergency"], &["rotate"], "without --rotate"),
     needs("offboard", &["only"], &["revoke", "pause", "transfer-to"], "without --revoke, --pause or --transfer-to"),
     needs(
         "offboard",

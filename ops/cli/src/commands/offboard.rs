@@ -66,6 +66,9 @@ pub(crate) struct Offboard {
     /// Then rotate the secrets whose current values they have read or entered, unless they could still get the new values.
     #[arg(long)]
     rotate: bool,
+    /// With --rotate: revoke the old values immediately, without a grace period.
+    #[arg(long)]
+    emergency: bool,
     /// Accept this as it is: ENVIRONMENT:PATH, an item such as account:NAME, or all open ones with secrets or a kind of item; repeatable.
     #[arg(long, value_name = "ITEM", requires = "reason")]
     sign_off: Vec<String>,
@@ -109,7 +112,7 @@ impl Offboard {
                     Some(why) => steps.push(Step::failed(Action::Rotate, "secrets", why)),
                     None => {
                         let checklist = Checklist::fetch(&client, &inventory.principals).await;
-                        steps.extend(checklist.rotate(session, &client, &self.name).await);
+                        steps.extend(checklist.rotate(session, &client, &self.name, self.emergency).await);
                     }
                 }
             }
@@ -213,6 +216,7 @@ impl Offboard {
             self.plan(inventory).iter().map(|(action, item)| format!("  {action} {}", item.id)).collect();
         lines.extend(self.sign_off.iter().map(|item| format!("  sign off {}", sanitize(item))));
         lines.extend(self.rotate.then(|| "  rotate the secrets that they have read or entered".to_owned()));
+        lines.extend(self.emergency.then(|| "  revoke the old values immediately: clients that use them will fail".to_owned()));
         format!(
             "{}\nThis is the plan for {}, in all environments.",
             lines.join("\n"),

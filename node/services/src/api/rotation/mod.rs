@@ -52,8 +52,8 @@ impl RotationsService {
         let parse = async || {
             self.0.check_authenticated(caller).await?;
             let (environment, _) = self.0.environment(caller, &message.environment).await?;
-            if message.offboarding && (message.seen_by.is_empty() || message.emergency) {
-                return Err(Rejection::invalid("offboarding needs seen_by, and cannot be an emergency"));
+            if message.offboarding && message.seen_by.is_empty() {
+                return Err(Rejection::invalid("offboarding needs seen_by"));
             }
             convert::check_count("paths", message.paths.len(), limits::ROTATE_NOW_MAX)?;
             let paths = message.paths.iter().map(|path| convert::path(path)).collect::<Result<BTreeSet<_>, _>>()?;

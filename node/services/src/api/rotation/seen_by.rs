@@ -40,14 +40,13 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
             known_values::for_principal(services, login, since).await?
         };
         if message.offboarding {
-            seen.extend(select_open(state, &exposures, login, &known));
+            seen.extend(select_open(state, &exposures, login, &known, message.emergency));
         } else {
             let reads = journal_index::count_since(services, since, |start| journal_index::read_by(services, login, start)).await;
             let reads = reads.map_err(index_error)?;
             seen.extend(reads.into_iter().map(|read| (read.environment, read.secret, read.version)));
             seen.extend(select_current(&exposures, &known));
-            // An emergency rotation includes a leaver's open exposures, because offboarding recommends it as the way to skip the
-            // grace period.
+            // A compromised user is offboarded first, so an emergency rotation includes a leaver's open exposures.
             let open = exposures
                 .list(|cause| message.emergency && message.from_ms == 0 && *cause == ExposureCause::Leaver(login.clone()));
             let open = open.into_iter().filter(ExposedCredential::is_open).map(|exposed| exposed.location);
@@ -99,8 +98,14 @@ pub(super) fn in_other_environments(caller: &Caller, reads: &SeenValues, here: &
 }
 
 /// Selects the secrets that still use a value to which the leaver (the offboarded person) had access, unless the exposure was
-/// signed off.
-fn select_open(state: &State, exposures: &ExposureView<'_>, leaver: &PrincipalName, known: &KnownValues) -> Vec<SelectedVersion> {
+/// signed off. An emergency also selects a replaced value whose rotation is still under way, to end its grace period.
+fn select_open(
+    state: &State,
+    exposures: &ExposureView<'_>,
+    leaver: &PrincipalName,
+    known: &KnownValues,
+    is_emergency: bool,
+) -> Vec<SelectedVersion> {
     let cause = ExposureCause::Leaver(leaver.clone());
     let recorded = exposures.list(|other| other.principal() == Some(leaver));
     let open = recorded.into_iter().filter(ExposedCredential::is_open).map(|exposed| exposed.location);
@@ -108,7 +113,9 @@ fn select_open(state: &State, exposures: &ExposureView<'_>, leaver: &PrincipalNa
     let is_idle =
         |location: &ValueLocation<'_>| !state.rotation().environment(location.environment).runs.contains_key(&location.secret.id);
     open.chain(new)
-        .filter(|location| location.is_current() || (is_idle(location) && state.is_revoked_by_rotation(*location)))
+        .filter(|location| {
+            location.is_current() || if is_idle(location) { state.is_revoked_by_rotation(*location) } else { is_emergency }
+        })
         .map(to_selected)
         .collect()
 }
@@ -135,8 +142,8 @@ async fn record_exposures(
     known: &KnownValues,
 ) -> Reply<()> {
     let cause = match (message.emergency, message.offboarding) {
-        (true, _) if !message.reason.trim().is_empty() => ExposureCause::Compromised(login.clone()),
-        (false, true) => ExposureCause::Leaver(login.clone()),
+        (_, true) => ExposureCause::Leaver(login.clone()),
+        (true, false) if !message.reason.trim().is_empty() => ExposureCause::Compromised(login.clone()),
         _ => return Ok(()),
     };
     let versions = known_values::versions_to_record(&services.view().state, known, &cause);

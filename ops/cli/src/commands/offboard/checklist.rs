@@ -53,7 +53,7 @@ impl Checklist {
     }
 
     /// Returns the distinct (environment, principal) pairs of the open entries.
-    pub(super) fn rotation_scopes(&self) -> BTreeSet<(&str, &str)> {
+    fn rotation_scopes(&self) -> BTreeSet<(&str, &str)> {
         self.open_entries().map(|entry| (entry.environment.as_str(), exposed_to(entry))).collect()
     }
 
@@ -113,7 +113,7 @@ impl Checklist {
     }
 
     /// Requests the rotation of the open secrets, and returns a step with the outcome for each.
-    pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str) -> Vec<Step> {
+    pub(super) async fn rotate(&self, session: &Session, client: &Client, name: &str, is_emergency: bool) -> Vec<Step> {
         let mut steps: Vec<Step> = self.error.iter().map(|why| Step::failed(Action::Rotate, "secrets", why)).collect();
         let archived =
             self.list.coverage.iter().flat_map(|coverage| &coverage.gaps).filter(|gap| gap.kind() == Some(v1::GapKind::Archived));
@@ -125,6 +125,7 @@ impl Checklist {
                 environment: environment.to_owned(),
                 seen_by: principal.to_owned(),
                 offboarding: true,
+                emergency: is_emergency,
                 reason: format!("offboarding of {name}"),
                 ..Default::default()
             };
@@ -132,6 +133,10 @@ impl Checklist {
                 Ok(response) => {
                     response.warnings.iter().for_each(|warning| session.out.warn(warning));
                     started.extend(response.paths.iter().map(|path| format!("{environment}:{path}")));
+                    if let Some(v1::Emergency { id, paths, .. }) = &response.emergency {
+                        let why = format!("it waits for another person to run `holdfast rotate approve {id} -e {environment}`");
+                        refusals.extend(paths.iter().map(|path| (format!("{environment}:{path}"), why.clone())));
+                    }
                     refusals.extend(
                         response.refused.into_iter().map(|refusal| (format!("{environment}:{}", refusal.path), refusal.why)),
                     );
@@ -143,7 +148,7 @@ impl Checklist {
             self.open_entries().map(|entry| (qualified_path(entry), entry)).collect();
         steps.extend(secrets.iter().map(|(item, entry)| {
             let why = match (entry.manual_reason.as_str(), refusals.get(item).or(refusals.get(&entry.environment))) {
-                _ if started.contains(item) || entry.state() == Some(v1::ExposureState::Rotating) => {
+                _ if started.contains(item) || (!is_emergency && entry.state() == Some(v1::ExposureState::Rotating)) => {
                     return Step::done(Action::Rotate, item);
                 }
                 ("", Some(why)) => why.clone(),

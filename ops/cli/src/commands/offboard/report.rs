@@ -105,11 +105,7 @@ impl Report {
             out.note(&format!(
                 "`holdfast offboard {quoted} --rotate` rotates what they know, and --sign-off accepts it. Without a grace period:"
             ));
-            for (environment, principal) in self.checklist.rotation_scopes() {
-                out.note(&format!(
-                    "  holdfast rotate now --seen-by {principal} -e {environment} --emergency --reason offboarding"
-                ));
-            }
+            out.note(&format!("  holdfast offboard {quoted} --rotate --emergency"));
         }
         verdict::lines(name, &self.verdict).iter().for_each(|line| out.note(line));
         if let count @ 1.. = self.unconfirmed_revocations() {
