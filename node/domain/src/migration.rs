@@ -26,6 +26,12 @@ pub fn is_needed(state: &State) -> bool {
     state.is_initialized() && state.members().level() < LEVEL_MIN
 }
 
+/// Whether the state is initialized and needs no migration. Until then, a background task must not conclude that it has nothing to do.
+#[must_use]
+pub fn is_done(state: &State) -> bool {
+    state.is_initialized() && !is_needed(state)
+}
+
 /// The decision that migrates a state to `level`. It waits for no member's announcement: a dead member would block it, and nothing
 /// could be decided to remove that member.
 #[must_use]

@@ -10,7 +10,7 @@ use node_core::status::Refused;
 use node_domain::areas::AreaSystemCommand;
 use node_domain::areas::exposures::{BATCH_SIZE, ExposureCause, ExposuresSystemCommand, HOLDERS_MAX};
 use node_domain::ids::{PrincipalName, Revision, Stamp};
-use node_domain::{State, migration};
+use node_domain::migration;
 use node_services::api::audit::index_error;
 use node_services::api::audit::offload_read;
 use node_services::api::known_values;
@@ -38,9 +38,7 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
     let mut is_corrected = false;
     loop {
         sleep(std::mem::replace(&mut pause, PERIOD)).await;
-        // An empty or unmigrated state must not be taken for one that needs no correction.
-        let is_ready = |state: &State| state.is_initialized() && !migration::is_needed(state);
-        if !replica.is_leader() || !is_ready(&services.view().state) {
+        if !replica.is_leader() || !migration::is_done(&services.view().state) {
             continue;
         }
         let mut outcome = search_leavers(&services).await;

@@ -72,7 +72,7 @@ impl Archiver {
     async fn step(&mut self) -> Result<bool, String> {
         let view = self.archive.engine.view();
         // The migration decides which of the old records are still to be indexed.
-        if !view.state.is_initialized() || migration::is_needed(&view.state) {
+        if !migration::is_done(&view.state) {
             return Ok(false);
         }
         metrics::gauge!("holdfast_journal_archived_seq").set(view.state.areas().archive.newest().0 as f64);
