@@ -22,6 +22,7 @@ impl RequestContext<'_> {
         if self.state.environments.contains_key(&name) {
             return Err(Rejection::existing(ObjectKind::Environment, name));
         }
+        self.state.check_policies_confirmed()?;
         // In the Vault API, an environment occupies the mount path with its name, and the namespace `root` means the whole
         // cluster.
         if name.as_str() == ROOT || RESERVED_PATHS.contains(&name.as_str()) {

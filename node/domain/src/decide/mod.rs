@@ -38,6 +38,7 @@ mod tokens;
 mod transact;
 mod transfer;
 mod two_person;
+mod unconfirmed_policies;
 pub(crate) mod vault_actions;
 mod vault_settings;
 

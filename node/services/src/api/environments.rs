@@ -9,7 +9,7 @@ use node_domain::keys::KeysCommand;
 use node_domain::operation::Operation;
 use node_domain::rotation::RotationCommand;
 use node_domain::state::Environment;
-use node_domain::{Command, Rejection, State};
+use node_domain::{Command, State};
 use proto::v1;
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ impl EnvironmentsService {
 
     async fn create(&self, call: Call<v1::CreateEnvironmentRequest>) -> Reply<v1::Environment> {
         let (caller, message) = self.0.receive_change(call, Operation::EnvironmentCreate);
-        let name = convert::environment(&message.name).and_then(|name| check_policies_confirmed(&self.0.view().state, name));
+        let name = convert::environment(&message.name);
         let command = name.map(|name| self.create_command(name, message.description.clone()));
         let done = self.0.submit(&caller, &message, command).await?;
         let environment = done.view.state.environment(&convert::environment(&message.name)?)?;
@@ -97,15 +97,4 @@ fn to_proto(view: &View, environment: &Environment) -> v1::Environment {
         approvals: view.state.guard().settings.get(&metadata.name).approvals,
         emergency_approvals: view.state.rotation().environment(&metadata.name).approvals,
     }
-}
-
-/// The denials of a Vault policy that release 0.1.0 stored cover only the environments that existed then.
-fn check_policies_confirmed(state: &State, name: EnvironmentName) -> Result<EnvironmentName, Rejection> {
-    if state.environment(&name).is_ok() || state.translated_policies().next().is_none() {
-        return Ok(name);
-    }
-    Err(Rejection::invalid(
-        "no environment can be created while Vault policies that release 0.1.0 stored are unconfirmed, because their denials would \
-         not cover it. Review them with `holdfast policy check-upgrade`, then run `holdfast policy confirm-upgrade --all`",
-    ))
 }

@@ -61,6 +61,14 @@ fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
 }
 
 #[test]
+fn no_environment_is_created_until_every_policy_is_confirmed() {
+    let world = before_upgrade([translated_policy("app", &[("*", "read")])]);
+    let world = world.when("root", create_environment("qa")).then_fails_with("holdfast policy confirm-upgrade --all");
+    let world = world.when("root", confirm(acl_policy("app", &[("secret/*", "read")]), 1)).then_is_done();
+    world.when("root", create_environment("qa")).then_is_done();
+}
+
+#[test]
 fn a_policy_that_was_changed_natively_is_not_upgraded() {
     let world = before_upgrade([translated_policy("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
     assert_eq!(world.state.translated_policies().count(), 0);
