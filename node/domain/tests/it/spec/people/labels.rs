@@ -63,7 +63,7 @@ fn the_records_about_a_person_are_those_of_their_logins_and_their_entity() {
 fn an_offboarding_names_the_owner_and_the_editor_of_an_object() {
     let schedule = || {
         let never = node_domain::rotation::When::Never;
-        rotation::ask(rotation::put_schedule(rotation::schedule(rotation::of("app/db"), never)))
+        rotation::ask(rotation::put_schedule(rotation::schedule(rotation::of("db/password"), never)))
     };
     let facts = [
         done(put_policy("basic", vec![rule("read list create update metadata governance", "*")])),
