@@ -8,7 +8,7 @@ use node_domain::areas::entities::{Action, AliasRef, EntityId, EntitySettings, E
 use node_domain::areas::people::PeopleCommand;
 use node_domain::ids::PrincipalName;
 use node_domain::operation::Operation;
-use node_domain::state::Duplicate;
+use node_domain::state::{Duplicate, UnownedLogin};
 use node_domain::{Command, ObjectKind, Rejection, State, limits};
 use node_services::api::{convert, identity, leavers, people};
 use node_services::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
@@ -81,7 +81,7 @@ impl EntitiesService {
             let login = self.names(&caller).login(&name, &message.principal).await?;
             Ok::<_, Rejection>((name, Action::Link(login)))
         };
-        self.submit_and_respond(&caller, &message, parse.await).await
+        self.submit_link(&caller, &message, parse.await).await
     }
 
     async fn unlink(&self, call: Call<v1::UnlinkEntityRequest>) -> Reply<v1::Entity> {
@@ -108,10 +108,10 @@ impl EntitiesService {
             let sources = self.names(&caller).sources(&name, &message.sources).await?;
             Ok::<_, Rejection>((name, Action::Merge(sources)))
         };
-        self.submit_and_respond(&caller, &message, parse.await).await
+        self.submit_link(&caller, &message, parse.await).await
     }
 
-    /// Lists likely duplicate logins.
+    /// Lists likely duplicates, and the logins without a known owner.
     async fn list_duplicates(&self, call: Call<v1::ListDuplicatesRequest>) -> Reply<v1::ListDuplicatesResponse> {
         let (caller, message) = self.0.receive(call, Operation::PersonDuplicates);
         let committed = self.0.submit(&caller, &message, Ok(people_command(PeopleCommand::ListDuplicates))).await?;
@@ -126,7 +126,11 @@ impl EntitiesService {
             second: Some(login(&second)),
             reason,
         };
-        Ok(v1::ListDuplicatesResponse { duplicates: state.duplicates().into_iter().map(pair).collect() })
+        let unowned = state.unowned_logins().into_iter().take(limits::LISTED_DUPLICATES_MAX);
+        Ok(v1::ListDuplicatesResponse {
+            duplicates: state.duplicates().into_iter().map(pair).collect(),
+            unowned: unowned.map(|found| unowned_to_proto(state, found)).collect(),
+        })
     }
 
     async fn mark_distinct(&self, call: Call<v1::MarkDistinctRequest>) -> Reply<v1::MarkDistinctResponse> {
@@ -140,8 +144,35 @@ impl EntitiesService {
         Ok(v1::MarkDistinctResponse { index: self.0.submit(&caller, &message, command).await?.index })
     }
 
+    async fn confirm_no_owner(&self, call: Call<v1::ConfirmNoOwnerRequest>) -> Reply<v1::ConfirmNoOwnerResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::PersonNoOwner);
+        let command = if (1..=limits::ENTITY_NAME_BYTES_MAX).contains(&message.name.len()) {
+            Ok(people_command(PeopleCommand::ConfirmNoOwner { name: message.name.clone() }))
+        } else {
+            Err(Rejection::invalid(format!("name a person, in at most {} bytes", limits::ENTITY_NAME_BYTES_MAX)))
+        };
+        let committed = self.0.submit(&caller, &message, command).await?;
+        let state = &committed.view.state;
+        let logins = state.person_named(&message.name)?.principals;
+        let unowned = logins.iter().filter_map(|login| state.unowned(login)).map(|found| unowned_to_proto(state, found));
+        Ok(v1::ConfirmNoOwnerResponse { index: committed.index, unowned: unowned.collect() })
+    }
+
     fn names<'a>(&'a self, caller: &'a Caller) -> NameResolver<'a> {
         NameResolver { services: &self.0, caller }
+    }
+
+    /// Like `submit_and_respond`, for an action that gives the entity more logins.
+    async fn submit_link(
+        &self,
+        caller: &Caller,
+        message: &(dyn RequestScope + Sync),
+        parsed: Result<(String, Action), Rejection>,
+    ) -> Reply<v1::Entity> {
+        let name = parsed.as_ref().map(|(name, _)| name.clone()).unwrap_or_default();
+        let committed = submit(&self.0, caller, message, &name, parsed.map(|(_, action)| action)).await?;
+        let entity = entity_response(&committed, &name)?;
+        Ok(v1::Entity { warnings: ownership_warnings(&committed.view.state, &entity), ..entity })
     }
 
     async fn submit_and_respond(
@@ -157,6 +188,22 @@ impl EntitiesService {
 
 fn principals_of(entity: &v1::Entity) -> Vec<String> {
     entity.aliases.iter().flat_map(|alias| &alias.principals).cloned().collect()
+}
+
+fn unowned_to_proto(state: &State, UnownedLogin { login, providers }: UnownedLogin) -> v1::UnownedLogin {
+    v1::UnownedLogin {
+        principal: login.to_string(),
+        display_name: people::display_name(state, login.as_str()),
+        providers,
+        remedy: state.how_to_settle(&login),
+    }
+}
+
+/// Names the logins of an entity that have no known owner, for example because the owner has yet to accept the link.
+fn ownership_warnings(state: &State, entity: &v1::Entity) -> Vec<String> {
+    let logins = principals_of(entity).into_iter().filter_map(|login| PrincipalName::parse(&login).ok());
+    let unowned = logins.filter(|login| state.unowned(login).is_some());
+    unowned.map(|login| format!("{} has no known owner yet: {}", state.label(&login), state.how_to_settle(&login))).collect()
 }
 
 fn people_command(command: PeopleCommand) -> Command {

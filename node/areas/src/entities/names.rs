@@ -60,6 +60,10 @@ impl NameResolver<'_> {
         if let Some(exact) = people::exact_login(&self.services.view().state, name) {
             return Ok(exact);
         }
+        // An owner accepts a link without any permission.
+        if let Some(own) = self.own_login(name) {
+            return Ok(own);
+        }
         self.authorize(ENTITIES_FOLDER, entity).await?;
         match (
             people::resolve(self.services, self.caller, |state| people::one_login(state, name)).await,
@@ -125,6 +129,14 @@ impl NameResolver<'_> {
     fn is_own(&self, entity: &str) -> bool {
         let view = self.services.view();
         self.caller.token(&view).ok().and_then(|token| view.state.entity_of(token)).is_some_and(|(_, own)| own.name == entity)
+    }
+
+    /// The login with this name, if it is linked to the caller's.
+    fn own_login(&self, name: &str) -> Option<PrincipalName> {
+        let view = self.services.view();
+        let token = self.caller.token(&view).ok()?;
+        let login = people::one_login(&view.state, name).ok()?;
+        view.state.leaver(&token.principal).principals.contains(&login).then_some(login)
     }
 
     async fn authorize(&self, folder: &str, name: &str) -> Result<(), Rejection> {

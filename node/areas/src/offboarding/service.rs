@@ -59,6 +59,7 @@ impl OffboardingService {
             remaining: leftover_warning(state, &name, is_visible).unwrap_or_default(),
             index: committed.index,
             verdict,
+            unowned_logins: unowned_logins(&caller, &committed, &person),
         })
     }
 
@@ -191,6 +192,19 @@ fn new_owner(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
     let logins = state.person_to_trust(name)?.principals;
     let login = logins.iter().find(|login| state.can_log_in(login)).or(logins.first());
     login.cloned().ok_or_else(|| Rejection::not_found("a login of", name))
+}
+
+/// The enabled logins that a person could own through their identity provider, as far as the caller may manage them.
+fn unowned_logins(caller: &Caller, committed: &Committed, person: &Leaver) -> Vec<String> {
+    let view = &committed.view;
+    let state = &view.state;
+    let providers: Vec<String> = person.principals.iter().filter_map(|login| state.provider_path(login)).collect();
+    let Some(token) = caller.token_for_reply(view).ok().filter(|_| !providers.is_empty()) else { return Vec::new() };
+    let access = caller.access(view, token);
+    let possible = state.unowned_logins().into_iter().filter(|found| found.providers.iter().any(|path| providers.contains(path)));
+    let others = possible.map(|found| found.login).filter(|login| !person.principals.contains(login));
+    let visible = others.filter(|login| state.authorize(&access, Capability::Identities, None, login.as_str()).is_ok());
+    visible.take(LISTED_ITEMS_MAX).map(|login| state.label(&login)).collect()
 }
 
 fn command(command: OffboardingCommand) -> Command {

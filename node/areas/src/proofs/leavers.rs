@@ -20,6 +20,8 @@ use tokio::time::Instant;
 
 /// Maximum leavers tested. Each one needs a pass over all tokens.
 const LEAVERS_MAX: usize = 1_000;
+/// Maximum logins without a known owner that a gap names.
+const UNOWNED_NAMED_MAX: usize = 20;
 /// How long the audit log is searched for all of them together, well within the deadline of a call.
 const SEARCH_TIME: Duration = Duration::from_secs(4);
 
@@ -60,7 +62,7 @@ pub(super) fn test(state: &State, access: &AccessContext<'_>, Leavers { tested, 
     }
     let truncated = (*total > LEAVERS_MAX).then(|| format!("Only {LEAVERS_MAX} of {total} people were tested."));
     let unsearched = reasons.into_iter().map(|why| format!("Leavers may know more values: {why}."));
-    let gaps = truncated.into_iter().chain(provider_gap(state, &known_logins(state))).chain(unsearched);
+    let gaps = truncated.into_iter().chain(unowned_gap(state)).chain(provider_gap(state, &known_logins(state))).chain(unsearched);
     v1::ControlCheck { caveat: caveat(state, &exposures), ..check("leavers", results, gaps) }
 }
 
@@ -98,6 +100,20 @@ fn caveat(state: &State, exposures: &ExposureView<'_>) -> String {
             "Secrets that a leaver knew were replaced or deleted, but Holdfast did not see the old values revoked: {count}."
         ),
     }
+}
+
+/// Returns a coverage gap if an enabled login has no known owner, because it may belong to someone who has left.
+fn unowned_gap(state: &State) -> Option<String> {
+    let unowned = state.unowned_logins();
+    let mut names: Vec<String> = unowned.iter().take(UNOWNED_NAMED_MAX).map(|found| state.label(&found.login)).collect();
+    names.extend((unowned.len() > UNOWNED_NAMED_MAX).then(|| format!("{} more", unowned.len() - UNOWNED_NAMED_MAX)));
+    (!names.is_empty()).then(|| {
+        format!(
+            "These logins have no known owner at an identity provider, and may belong to people who have left: {}. `holdfast \
+             entity duplicates` shows how to settle each.",
+            names.join(", ")
+        )
+    })
 }
 
 /// Returns a coverage gap if users of an identity provider have credentials or integrations that outlast a login. The provider

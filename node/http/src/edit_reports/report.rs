@@ -28,10 +28,11 @@ pub(crate) struct Subject {
 
 pub(crate) fn describe(services: &ServiceContext, subject: &Subject, transition: &Transition) -> v1::EditReport {
     let object = subject.object;
-    let key = &subject.key;
+    let states = [transition.before(), transition.after()];
+    let resolved = if object.kind == ObjectKind::Entity { entity_key(states, &subject.key) } else { None };
+    let key = resolved.as_ref().unwrap_or(&subject.key);
     let catalog = services.catalog;
     let schema = Schema::for_kind(object.kind);
-    let states = [transition.before(), transition.after()];
     let [old, new] = states.map(|state| (catalog.find)(services, state, object.kind, key).and_then(fields::decode));
     let action = match (&old, &new) {
         (None, Some(_)) => v1::EditAction::Create,
@@ -39,8 +40,8 @@ pub(crate) fn describe(services: &ServiceContext, subject: &Subject, transition:
         _ if object.kind == ObjectKind::Token => v1::EditAction::Delete,
         _ => v1::EditAction::Update,
     };
-    let mut report =
-        v1::EditReport { kind: object.word.to_owned(), name: schema.name(key), action: action.to_string(), ..Default::default() };
+    let name = schema.name(&subject.key);
+    let mut report = v1::EditReport { kind: object.word.to_owned(), name, action: action.to_string(), ..Default::default() };
     if let Some(old) = &old {
         compare(subject, old, new.as_ref(), &mut report);
     } else if let Some(new) = &new {
@@ -54,6 +55,9 @@ pub(crate) fn describe(services: &ServiceContext, subject: &Subject, transition:
     }
     if object.kind == ObjectKind::Proxy {
         report.changes.extend(proxy_resumption(states, key));
+    }
+    if object.kind == ObjectKind::Entity {
+        report.changes.extend(accepted_logins(states, key));
     }
     if schema.changes_access {
         (catalog.report_access)(transition, &mut report);
@@ -135,6 +139,29 @@ fn compare(subject: &Subject, old: &DynamicMessage, new: Option<&DynamicMessage>
         }
         _ => {}
     }
+}
+
+/// The key of an entity that the request names by one of its logins, such as an email address.
+fn entity_key(states: [&State; 2], key: &ObjectKey) -> Option<ObjectKey> {
+    let name = key.get("name");
+    if states.iter().any(|state| state.areas().entities.find(false, name).is_some()) {
+        return None;
+    }
+    let id = states[0].find_entity(name).ok()??.entity?;
+    let own_name = states[0].areas().entities.entry(id)?.name().to_owned();
+    Some(ObjectKey(BTreeMap::from([("name".to_owned(), own_name)])))
+}
+
+/// An owner who accepts a link changes no field of the entity.
+fn accepted_logins(states: [&State; 2], key: &ObjectKey) -> Option<v1::FieldChange> {
+    let [before, after] = states;
+    let entities = &after.areas().entities;
+    let id = entities.find(false, key.get("name"))?.id;
+    let logins = entities.aliases_of(id).flat_map(|(_, alias)| &alias.principals);
+    let accepted = logins.filter(|login| before.unowned(login).is_some() && after.unowned(login).is_none());
+    let added: Vec<String> = accepted.map(|login| after.label(login)).collect();
+    let text = format!("owner: now known for {}", added.join(", "));
+    (!added.is_empty()).then(|| v1::FieldChange { field: "owner".to_owned(), removed: Vec::new(), added, text })
 }
 
 /// Every write resumes a paused proxy, although no field of the request says so.

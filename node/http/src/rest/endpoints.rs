@@ -207,6 +207,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/entity-merges/{*name}", "Entities.Merge"),
     get("/entity-duplicates", "Entities.ListDuplicates"),
     post("/entity-duplicates/distinct", "Entities.MarkDistinct"),
+    post("/entity-duplicates/no-owner", "Entities.ConfirmNoOwner"),
     get("/groups", "Groups.List"),
     get("/groups/{*name}", "Groups.Get"),
     put("/groups/{*name}", "Groups.Put"),

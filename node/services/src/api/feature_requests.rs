@@ -140,7 +140,7 @@ macro_rules! audited_as {
 }
 
 audited_as! {
-    v1::ListDuplicatesRequest: ENTITIES_FOLDER, v1::MarkDistinctRequest: ENTITIES_FOLDER,
+    v1::ListDuplicatesRequest: ENTITIES_FOLDER, v1::MarkDistinctRequest: ENTITIES_FOLDER, v1::ConfirmNoOwnerRequest: ENTITIES_FOLDER,
     v1::ScimStatusRequest: scim::FOLDER,
     v1::GetLockoutRequest: lockout::PATH, v1::SetLockoutRequest: lockout::PATH,
     v1::StartReviewRequest: reviews::PATH, v1::ListReviewsRequest: reviews::PATH, v1::ListReviewEntriesRequest: reviews::PATH,

@@ -1,6 +1,7 @@
 //! `holdfast entity`: manages identities that group the logins of one person or application.
 
 mod duplicates;
+pub(super) mod unowned;
 
 use clap::Subcommand;
 use proto_client::v1;
@@ -43,9 +44,14 @@ pub(crate) enum Command {
         prefix: Option<String>,
     },
     /// Tie a login to an entity. If it belongs to another entity, it moves.
-    #[command(after_help = "Examples:\n  holdfast entity link ana ana\n  holdfast entity link ana jwt/idp/00u1a2b3")]
+    #[command(after_help = "Examples:
+  holdfast entity link ana@example.org ana
+  holdfast entity link ana jwt/idp/00u1a2b3
+
+The login has a known owner once the person runs this while logged in through their identity provider, or the root token does.
+They need no permission to repeat a link that an administrator has made.")]
     Link {
-        /// The name of the entity.
+        /// The name of the entity, or of one of its logins.
         name: String,
         /// The login, as the audit log names it: USER, machine/NAME, jwt/ISSUER/SUBJECT or cert/ROLE/NAME; or by its email address or LDAP name.
         principal: String,
@@ -67,12 +73,12 @@ pub(crate) enum Command {
         #[arg(required = true)]
         sources: Vec<String>,
     },
-    /// List logins that probably belong to one person, with the commands that link or separate them.
+    /// List logins that probably belong to one person, and those without a known owner, with the commands that settle them.
     #[command(
         after_help = "Examples:\n  holdfast entity duplicates\n\nUntil someone decides, they cannot approve for each other."
     )]
     Duplicates,
-    /// Record that two likely duplicates are different people. Neither of them can decide that.
+    /// Record that two logins that count as one person are different people. Neither of them can decide that.
     #[command(after_help = "Examples:\n  holdfast entity distinct ana jwt/idp/00u1a2b3")]
     Distinct {
         /// One of them, by a principal or another name.

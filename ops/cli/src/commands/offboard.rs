@@ -257,14 +257,13 @@ impl Offboard {
         let why = "it can still log in: link it to an entity with `holdfast entity link`, and run this again";
         let mut steps: Vec<Step> =
             logins.map(|item| Step::failed(Action::Apply(v1::OffboardingAction::Revoke), &item.id, why)).collect();
-        // A duplicate is another login that probably belongs to the same person. It is reported even if --only does not select
-        // it, because the person would otherwise seem offboarded while they can still log in.
+        // A duplicate is another login that probably belongs to the same person, or their own if it has no known owner. It is
+        // reported even if --only does not select it, because the person would otherwise seem offboarded while they can log in.
         let duplicates = inventory
             .items
             .iter()
             .filter(|item| self.revoke && item.kind() == Some(v1::OffboardingKind::Duplicate) && item.active);
-        let why =
-            "this is probably their login too: offboard it, decide with `holdfast entity duplicates`, or name it with --exclude";
+        let why = "they may have another login: settle this item as its detail and the verdict say, or name it with --exclude";
         steps.extend(
             duplicates
                 .filter(|item| !matches_any(item, &self.except))

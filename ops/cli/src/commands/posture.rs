@@ -33,7 +33,7 @@ Examples:
 Kinds for secrets: exposed, rotation-stuck, overdue, expiring, rule-violation, reused, no-rotation, unused.
 Kinds for the cluster: root-token, root-login, no-backup, no-drill, wide-policy, shared-approver, likely-duplicate, no-second-factor,
 long-lived-token, long-lived-secret-id, unused-token, role-id, offboarding, credential, ca-expiring, token-expiring,
-secret-id-expiring, too-few-approvers, outdated-policy, capacity, health, long-lived-login, dormant-person.
+secret-id-expiring, too-few-approvers, outdated-policy, capacity, health, long-lived-login, dormant-person, unowned-login.
 With -e or --owner, the report covers only secrets. It shows only what your token may see, and says what it left out.
 The exit code is 12 if a finding is at least as severe as --fail-on, and otherwise 9 if something was not checked.";
 

@@ -12,7 +12,7 @@ use node_domain::guard::Severity;
 use node_domain::identity::{User, user_principal};
 use node_domain::ids::Stamp;
 use node_domain::policy::Capability;
-use node_domain::state::Duplicate;
+use node_domain::state::{Duplicate, UnownedLogin};
 use node_domain::token::Login;
 use proto::v1;
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     }
     let wants_users = begin_section(
         inputs,
-        &[Kind::SharedApprover, Kind::LikelyDuplicate, Kind::NoSecondFactor],
+        &[Kind::SharedApprover, Kind::LikelyDuplicate, Kind::UnownedLogin, Kind::NoSecondFactor],
         "users",
         Capability::Identities,
         survey,
@@ -57,6 +57,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
         survey.findings.extend(lapsed.map(|workload| workload_finding(workload, LAPSED_WORKLOAD)));
         let visible = state.duplicates().into_iter().filter(|_| may(Capability::Identities, ENTITIES_FOLDER));
         survey.findings.extend(visible.map(|found| likely_duplicate(state, &found)));
+        let unowned = state.unowned_logins().into_iter().filter(|found| may(Capability::Identities, found.login.as_str()));
+        survey.findings.extend(unowned.map(|found| unowned_login(state, &found)));
     }
     if begin_section(inputs, &[Kind::RoleId], "logins", Capability::Identities, survey) {
         let roles = state.roles_with_recorded_ids().into_iter().filter(|role| may(Capability::Identities, role.name.as_str()));
@@ -227,6 +229,17 @@ fn likely_duplicate(state: &State, Duplicate { logins: [first, second], reason }
         format!("{} and {} are probably one person, but are not linked: {reason}", state.label(first), state.label(second));
     Finding::new(Kind::LikelyDuplicate, Severity::Warning, first.as_str(), detail, "holdfast entity duplicates".to_owned())
         .needs("a choice between the two commands that it prints")
+}
+
+/// The fix only prints the commands, because the choice between them needs someone who knows the person.
+fn unowned_login(state: &State, UnownedLogin { login, providers }: &UnownedLogin) -> Finding {
+    let detail = format!(
+        "{} has no known owner at {}, so it counts as one person with those who log in there, and stays enabled when they leave",
+        state.label(login),
+        providers.join(" or ")
+    );
+    Finding::new(Kind::UnownedLogin, Severity::Warning, login.as_str(), detail, "holdfast entity duplicates".to_owned())
+        .needs("a link by its owner, or a colleague who confirms that it has none")
 }
 
 /// Reports an approver with a password that another person chose. The user must change it, because a change by an administrator

@@ -48,6 +48,7 @@ kinds! {
     SharedApprover "shared-approver" None, None;
     TooFewApprovers "too-few-approvers" None, None;
     LikelyDuplicate "likely-duplicate" None, None;
+    UnownedLogin "unowned-login" None, None;
     NoSecondFactor "no-second-factor" None, None;
     LongLivedToken "long-lived-token" None, None;
     LongLivedSecretId "long-lived-secret-id" None, None;

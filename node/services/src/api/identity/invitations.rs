@@ -3,7 +3,7 @@
 //! A lookup stores nothing. It returns a new TOTP secret twice: for the authenticator, and encrypted for the request that accepts the
 //! invitation. So someone who opened the link earlier does not know the secret that is enrolled.
 
-use super::{identity, login_command, parse_grants, users};
+use super::{identity, login_command, parse_grants};
 use crate::api::{leavers, warnings};
 use crate::authn::totp;
 use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext, served};
@@ -54,7 +54,6 @@ impl InvitationsService {
             {
                 caller.warn(warning);
             }
-            users::warn_of_duplicates(&caller, &done, &name);
         }
         let invited = done.view.state.identity().invitation(&hash).map(|(_, user)| user);
         if let Some(User { name, .. }) = invited.filter(|user| message.reset_totp && !user.requires_totp) {

@@ -5,7 +5,6 @@ use crate::api::{convert, leavers, warnings};
 use crate::authn::totp;
 use crate::request::{Call, Caller, Committed, Reply, ServiceContext, served};
 use node_core::status::Refused;
-use node_domain::areas::offboarding::{Item, ItemId, ItemKind};
 use node_domain::identity::{IdentityCommand, PasswordChange, TotpSpec, User, UserSpec, Wrapped};
 use node_domain::ids::{IdentityName, PrincipalName};
 use node_domain::operation::{Operation, SAFE_DEFAULTS_LEVEL};
@@ -14,9 +13,6 @@ use node_domain::token::Login;
 use node_domain::{Reason, Rejection};
 use proto::v1;
 use std::sync::Arc;
-
-/// The maximum number of warnings about likely duplicates of one new user.
-const DUPLICATES_NAMED_MAX: usize = 3;
 
 pub(crate) struct UsersService(pub(crate) Arc<ServiceContext>);
 
@@ -122,25 +118,6 @@ fn warn_if_totp_missing(caller: &Caller, done: &Committed, name: &str) {
     }
 }
 
-/// Warns if a new user is probably someone who has another login. The other login is named only if the caller may see it.
-pub(super) fn warn_of_duplicates(caller: &Caller, done: &Committed, name: &PrincipalName) {
-    let state = &done.view.state;
-    for duplicate in state.duplicates_of(&state.leaver(name).principals).into_iter().take(DUPLICATES_NAMED_MAX) {
-        let other = &duplicate.logins[1];
-        let id = ItemId::global(ItemKind::Duplicate, other);
-        let item = Item { id, subject: other.to_string(), is_active: true, detail: String::new(), expires: None };
-        let label = if leavers::is_visible_to(caller, done, &item) {
-            format!("{} ({})", state.label(other), duplicate.reason)
-        } else {
-            "another login".to_owned()
-        };
-        caller.warn(format!(
-            "{name} is probably the same person as {label}, so the two cannot approve for each other. Run `holdfast entity duplicates` \
-             to link or separate them"
-        ));
-    }
-}
-
 fn pending_invitation<'a>(done: &'a Committed, user: &User) -> Option<&'a Wrapped> {
     let state = &done.view.state;
     state.identity().wrapped(user.invitation()?).filter(|link| state.stamp() < link.expires && !user.disabled)
@@ -190,7 +167,6 @@ impl UsersService {
         warn_if_totp_missing(&caller, &done, &message.name);
         warnings::check_grants(&caller, message.grants.as_ref());
         let name = name?;
-        warn_of_duplicates(&caller, &done, &name);
         let warnings =
             leavers::reuse_warnings(was_linked, &done.view.state, &name, |item| leavers::is_visible_to(&caller, &done, item));
         Ok(v1::User { warnings, ..to_proto(&done, find_user(&done, &message.name)?) })

@@ -1,9 +1,10 @@
-//! `holdfast entity duplicates` and `distinct`: logins that probably belong to one person.
+//! `holdfast entity duplicates` and `distinct`: logins that probably belong to one person, or have no known owner.
 
 use proto_client::v1;
 use proto_text::shell_word;
 use serde_json::{Value, json};
 
+use super::unowned;
 use crate::{
     exit::{ErrorContext, Failure},
     output::{display_names, mask::sanitize},
@@ -18,11 +19,16 @@ struct Pair {
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let response = session.client().await?.entities().list_duplicates(v1::ListDuplicatesRequest {}).await;
-    let pairs: Vec<Pair> =
-        response.context(|| "list the likely duplicates".to_owned())?.duplicates.into_iter().map(Pair::from_proto).collect();
-    session.out.show(&json!({ "duplicates": pairs.iter().map(Pair::to_json).collect::<Vec<_>>() }), |out| {
-        if pairs.is_empty() {
-            return writeln!(out, "no two logins look like one person's");
+    let listed = response.context(|| "list the likely duplicates".to_owned())?;
+    let logins = listed.unowned;
+    let pairs: Vec<Pair> = listed.duplicates.into_iter().map(Pair::from_proto).collect();
+    let document = json!({
+        "duplicates": pairs.iter().map(Pair::to_json).collect::<Vec<_>>(),
+        "unowned": logins.iter().map(unowned::to_json).collect::<Vec<_>>(),
+    });
+    session.out.show(&document, |out| {
+        if pairs.is_empty() && logins.is_empty() {
+            return writeln!(out, "no two logins look like one person's, and no login lacks a known owner");
         }
         for (index, pair) in pairs.iter().enumerate() {
             let [first, second] = pair.logins.each_ref().map(|login| display_names::label(&login.principal, &login.display_name));
@@ -31,10 +37,15 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
             writeln!(out, "  one person:  {}", sanitize(&pair.link_command()))?;
             writeln!(out, "  two people:  {}", sanitize(&pair.distinct_command()))?;
         }
+        for (index, login) in logins.iter().enumerate() {
+            let separator = if index == 0 && pairs.is_empty() { "" } else { "\n" };
+            let heading = format!("{} has no known owner at {}", unowned::label(login), login.providers.join(" or "));
+            writeln!(out, "{separator}{}\n  {}", sanitize(&heading), sanitize(&login.remedy))?;
+        }
         Ok(())
     })?;
     if !pairs.is_empty() {
-        session.out.note("users can choose some of their names: before you link two logins, ask their owner, because each gains the other's access");
+        session.out.note("before you link two logins, ask their owner, because each gains the other's access");
     }
     if pairs.iter().any(Pair::needs_merge) {
         session.out.note("`holdfast entity merge` deletes the second entity with its own policies; its logins and groups move");

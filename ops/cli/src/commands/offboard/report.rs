@@ -14,6 +14,8 @@ use crate::{
 };
 
 const NOT_COVERED: &str = "not covered: certificates from release 0.5.0 or earlier, exported keys, and changes to policies, issuers, alert sinks and audit streams";
+/// The most logins without a known owner that the note names.
+const UNOWNED_NAMED_MAX: usize = 10;
 
 pub(super) struct Report {
     /// The inventory after the steps were applied.
@@ -108,6 +110,9 @@ impl Report {
             out.note(&format!("  holdfast offboard {quoted} --rotate --emergency"));
         }
         verdict::lines(name, &self.verdict).iter().for_each(|line| out.note(line));
+        if let Some(note) = self.unowned_note() {
+            out.note(&note);
+        }
         if let count @ 1.. = self.unconfirmed_revocations() {
             out.note(&format!(
                 "replaced or deleted values that Holdfast did not see revoked: {count}. Revoke them where they were issued"
@@ -115,6 +120,19 @@ impl Report {
         }
         out.note(&format!("{NOT_COVERED}; `holdfast audit query --actor {quoted}` shows these"));
         Ok(())
+    }
+
+    fn unowned_note(&self) -> Option<String> {
+        let logins = &self.inventory.unowned_logins;
+        let mut names: Vec<String> = logins.iter().take(UNOWNED_NAMED_MAX).cloned().collect();
+        names.extend((logins.len() > UNOWNED_NAMED_MAX).then(|| format!("{} more", logins.len() - UNOWNED_NAMED_MAX)));
+        (!names.is_empty()).then(|| {
+            format!(
+                "these logins have no known owner, and stay enabled: {}. If one belongs to {}, offboard it too",
+                names.join(", "),
+                self.inventory.name
+            )
+        })
     }
 
     fn unconfirmed_revocations(&self) -> usize {
@@ -179,6 +197,7 @@ impl Report {
             "items": self.inventory.items.iter().map(item).collect::<Vec<_>>(),
             "omitted": self.inventory.omitted,
             "unknown_owner": self.inventory.unknown_owner,
+            "unowned_logins": self.inventory.unowned_logins,
             "reads": self.reads.secrets.iter().map(read).collect::<Vec<_>>(),
             "reads_counted_from": time::utc(self.reads.counted_from_ms),
             "reads_coverage": coverage::to_json(self.reads.coverage.as_ref()),
