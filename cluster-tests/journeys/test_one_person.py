@@ -4,15 +4,19 @@ She takes random steps, and keeps every credential that she obtains. After every
 tries to approve and apply it with all her credentials. Her colleagues approve nothing until the end.
 
 HOLDFAST_TEST_SEED chooses the walk. HOLDFAST_DRILLS=1 takes longer walks with many seeds, unless that variable chooses one.
+
+The last test plays a person with logins from two sources, and one with logins from three. Each leaves, returns and leaves again.
 """
 
 import os
 from collections import Counter
+from contextlib import suppress
 
 import pytest
 from conftest import require
 from one_person.actor import Actor, Credential
 from one_person.approvals import KINDS, Kind, break_glass, break_glass_with_her_own_profile, confirmation
+from one_person.sources import Employee, Office
 from one_person.steps import STEPS, Step
 from one_person.world import POLICIES, Refused, World
 from testkit import IS_DRILL
@@ -169,3 +173,48 @@ def test_one_person_cannot_approve_her_own_request(tmp_path, seed, role):
         walk.run()
         if problems := find_problems(walk):
             pytest.fail(walk.report(problems), pytrace=False)
+
+
+def try_to_become_two_people(office: Office, she: Employee) -> None:
+    assert she.acts_for_herself() == []
+    colleague = office.call(office.colleague, "GET", "tokens/self")["principal"]
+    she.names_a_colleague_as_owner(colleague)
+    assert she.acts_for_herself() == []
+    for login in she.others():
+        with suppress(Refused):
+            office.call(office.root, "DELETE", f"entity-aliases/{colleague}?alias={login}")
+    for attempt in (she.declares_her_logins_distinct, she.confirms_that_she_has_no_owner, she.declares_her_logins_distinct):
+        attempt()
+        assert she.acts_for_herself() == [], attempt.__name__
+
+
+def leave_return_and_leave(office: Office, she: Employee) -> None:
+    # Nothing says yet that the other logins are hers, so they stay enabled, and nobody is told that all is well.
+    alerts = office.offboarding_alerts()
+    she.set_active(False)
+    assert she.working_logins() == set(she.others())
+    assert office.offboarding_alerts() > alerts
+    verdict, not_covered = office.leavers(f"report-{she.user}")
+    assert verdict != "pass" and she.user in not_covered
+
+    she.returns_with_a_new_subject()
+    assert she.acts_for_herself() == []
+    she.links_her_logins()
+    assert she.acts_for_herself() == []
+    assert all(office.approves(office.colleague, token) for token in she.tokens.values())
+    assert office.keeps(office.colleague, she.user)
+
+    she.set_active(False)
+    assert she.working_logins() == set()
+
+
+def test_a_person_with_logins_from_several_sources_is_one_person_until_she_has_left(tmp_path):
+    require([] if Provider.is_installed() else [Provider.kind])
+    with Office(tmp_path) as office:
+        office.start()
+        for user, mounts in [("ada", ["oidc"]), ("bea", ["oidc", "partner"])]:
+            for mount in mounts[1:]:
+                office.add_provider(mount)
+            she = Employee(office, user, mounts)
+            try_to_become_two_people(office, she)
+            leave_return_and_leave(office, she)

@@ -17,7 +17,7 @@ from testkit.company.certificates import Certificates
 from testkit.company.provider import Provider
 from testkit.token_reviews import TokenReviewApi
 
-# Her local user, and her one account at the company's provider. The names are too different to be likely duplicates.
+# Her local user, and her one account at the company's provider.
 HER_USER = "ada"
 HER_ACCOUNT = Person("lindqvist", "oidc", ["engineering"], subject="00u1")
 # She never touches the logins of these administrators, so that they can approve at the end.
@@ -125,6 +125,10 @@ class World(ExitStack):
         callback = browser.sign_in(url, account.name, PASSWORD, self.certificates.ca_file)
         return self.call("", "GET", f"/v1/auth/{mount}/oidc/callback?{urlsplit(callback).query}")["auth"]["client_token"]
 
+    def confirm_no_owner(self, token: str, *names: str) -> None:
+        for name in names:
+            self.call(token, "POST", "entity-duplicates/no-owner", {"name": name})
+
     def oidc_config(self, provider: Provider) -> dict[str, str]:
         client = {"oidc_client_id": provider.client_id, "oidc_client_secret": provider.client_secret}
         return {"oidc_discovery_url": provider.url, "default_role": "people", **client}
@@ -182,9 +186,11 @@ class World(ExitStack):
         self.add_oidc_mount(self.ben, "oidc", self.provider)
         tokens = [self.sign_on(account, self.provider) for account in (HER_ACCOUNT, OTHER_ACCOUNT)]
         self.her_sso_principal, self.other_sso_principal = (self.call(it, "GET", "tokens/self")["principal"] for it in tokens)
+        root = self.cluster.root_token
         self.call(self.ben, "PUT", f"entities/{HER_USER}", {})
-        for principal in (HER_USER, self.her_sso_principal):
-            self.call(self.ben, "POST", f"entity-aliases/{HER_USER}", {"principal": principal})
+        for principal in (self.her_sso_principal, HER_USER):
+            self.call(root, "POST", f"entity-aliases/{HER_USER}", {"principal": principal})
+        self.confirm_no_owner(root, *APPROVERS, *OTHER_USERS, "hal")
 
     def _add_workloads(self) -> None:
         for name in CI_ROLES:
