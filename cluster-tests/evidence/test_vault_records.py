@@ -88,6 +88,8 @@ class VaultRecords(Case):
 
         until("slapd listens", listens)
         self.http("POST", f"/v1/sys/{mount}", {"type": "ldap"})
+        # While it exists, the users of other tests have no known owner.
+        self.addCleanup(self.http, "DELETE", f"/v1/sys/{mount}")
         config = {"url": f"ldap://127.0.0.1:{port}", "userdn": "o=example", "token_policies": self.app}
         self.assertIn(("auth-method.put", self.app, "done"), self.recorded("POST", f"{mount}/config", config))
         granted = self.recorded("POST", f"{mount}/groups/interns", {"policies": self.app})

@@ -10,6 +10,7 @@ from pathlib import Path
 from accounts import DatabaseUser, Targets
 from support import Json, RotatingCluster
 from testkit import until
+from testkit.company.api import Api
 from testkit.company.people import PASSWORD
 
 PARTIAL = 9
@@ -254,11 +255,22 @@ class Account(Play):
 
 
 class Duplicate(Play):
+    """She has a second user, and unlinks it herself."""
+
     kind = "duplicate"
 
     def obtain(self) -> None:
-        self.other = self.leaver.upper()
-        self.cluster.run("user", "create", self.other, "--policy", POLICY, "--password-file=-", stdin=PASSWORD)
+        root = Api(self.cluster.addresses[0], self.cluster.ca_file, self.cluster.root_token)
+        root.call("POST", "/v1/sys/auth/guests", {"type": "userpass"})
+        root.call("POST", "/v1/auth/guests/users/anna", {"password": PASSWORD, "token_policies": POLICY})
+        self.other = "guests.anna"
+        self.link()
+        self.cluster.run("entity", "unlink", self.leaver, self.other, self.as_leaver)
+
+    def link(self) -> None:
+        self.cluster.run("entity", "put", self.leaver)
+        for login in self.leaver, self.other:
+            self.cluster.run("entity", "link", self.leaver, login)
 
     def works(self) -> bool:
         return self.logs_in(self.other, "--password-file=-")
@@ -267,9 +279,7 @@ class Duplicate(Play):
         done = self.cluster.attempt("offboard", self.other, "--revoke")
         # Until the logins are linked, each is a gap in the other's answer.
         assert done.returncode == PARTIAL and "is probably the same person" in done.stderr, done.stderr
-        self.cluster.run("entity", "put", self.leaver)
-        for login in self.leaver, self.other:
-            self.cluster.run("entity", "link", self.leaver, login)
+        self.link()
 
 
 class SecretReadByMachine(SecretId):

@@ -153,6 +153,9 @@ def test_a_likely_duplicate_is_a_gap_until_someone_decides(company, decision):
     [pair] = pairs()
     company.sh(ADMIN, pair[f"{decision}_command"])
     assert pairs() == [] and seen() == (1 if decision == "link" else 0, [])
+    if decision == "link":
+        company.login(first.name)
+        company.accept_link(first.name, second.name)
 
 
 def test_one_of_two_linked_logins_is_unlinked_by_its_own_name(company):

@@ -25,7 +25,10 @@ def test_two_administrators_onboard_a_service_and_a_colleague(company):
     company.sh("ivy", "holdfast user invite nia --policy access-admins --no-totp -o raw > nia.link")
     login = "holdfast login nia --password-file password"
     company.sh("nia", f"holdfast user accept @nia.link --password-file password; {login}")
-    # So far, this login could be ivy's second one.
+    # So far, anyone at the provider could own this login. Max is one of them, so his word is not enough.
+    assert not company.json("max", "holdfast user confirm nia --no-owner")["settled"]
+    assert company.json(ADMIN, "holdfast user confirm nia --no-owner")["settled"]
+    # It could still be ivy's second one.
     change = company.json("ivy", "holdfast user confirm nia --propose")["id"]
     company.sh("nia", f"holdfast change approve {change} --yes", DENIED)
     company.sh("max", f"holdfast change approve {change} --yes; holdfast change apply {change} --yes")

@@ -4,6 +4,7 @@ Each test that takes `people` is a row of that table, and runs once for each log
 """
 
 import csv
+import re
 import shlex
 import time
 from dataclasses import replace
@@ -248,12 +249,43 @@ def test_a_rule_with_mfa_applies_only_to_a_login_with_a_second_factor(company, p
             assert "vault-door" in explained and "second factor" in explained, explained
 
 
-def test_likely_duplicates_cannot_approve_for_each_other_until_someone_decides(company, people):
+def test_a_new_user_counts_as_one_person_with_everyone_at_a_provider_until_her_owner_accepts_her(company):
+    def unowned():
+        return [login for login in company.json(ADMIN, "holdfast entity duplicates")["unowned"] if login["principal"] == "spare"]
+
+    owner, colleague = Person("uma", "oidc", ["ledger"]), cast.TEAMS["oidc"]["approver"].name
+    company.update(owner)
+    company.login(owner.name)
+    company.sh(ADMIN, "holdfast user create spare --policy release --password-file password")
+    company.sh("spare", "holdfast login spare --password-file password")
+    [login] = unowned()
+    assert "oidc" in login["providers"] and login["remedy"] in company.sh(ADMIN, "holdfast entity duplicates")
+    findings = company.json(ADMIN, "holdfast posture --kind unowned-login --fail-on never")["findings"]
+    assert "spare" in [found["subject"] for found in findings]
+    inventory = company.attempt(ADMIN, f"holdfast offboard {owner.email}")
+    assert inventory.returncode == 0 and re.search("no known owner, and stay enabled: .*spare", inventory.stderr), inventory
+    approve = f"holdfast promote approve {plan(company, Person('spare', 'password'))}"
+    assert "has no known owner" in refusal(company, colleague, approve, DENIED)
+
+    # Nobody can name someone else as the owner alone.
+    link = f"holdfast entity link {owner.email} spare"
+    linked = company.attempt(ADMIN, link)
+    assert "aliases: added spare" in linked.stdout and "gains read on production:ledger/*" in linked.stdout, linked
+    assert "spare has no known owner yet" in linked.stderr and unowned()
+    refusal(company, colleague, approve, DENIED)
+
+    assert "owner: now known for spare" in company.sh(owner.name, link)
+    assert not unowned()
+    company.sh(colleague, approve)
+
+
+@pytest.mark.parametrize("method", ["oidc", "ldap"])
+def test_likely_duplicates_cannot_approve_for_each_other_until_someone_decides(company, method):
     def listed():
         pairs = company.json(ADMIN, "holdfast entity duplicates")["duplicates"]
         return [pair for pair in pairs if {pair["first"]["principal"], pair["second"]["principal"]} & logins]
 
-    twin = people.twin
+    twin = cast.TEAMS[method]["twin"]
     double = Person(f"double-{twin.method}", "ldap" if twin.method == "oidc" else "oidc", twin.groups, email=twin.email)
     company.update(double)
     company.login(double.name)
@@ -267,6 +299,7 @@ def test_likely_duplicates_cannot_approve_for_each_other_until_someone_decides(c
     company.sh(double.name, approve)
 
     company.sh(ADMIN, pair["link_command"], HOLDFAST_YES="1")
+    company.accept_link(twin.name, double.name)
     assert not listed()
     assert "the requester" in refusal(company, double.name, f"holdfast promote approve {plan(company, twin)}", DENIED)
     company.sh(ADMIN, f"holdfast offboard {twin.email} --revoke --yes")

@@ -53,7 +53,7 @@ def test_ten_years(clock, team, issuer):
         accept_scheduled_rotations(team)
         assert_applications_work(team)
         # Otherwise they would be dormant, and the operator would disable them.
-        team.company.login("ana", "ben", "cleo", "dana")
+        team.company.login("ana", "ben", "cleo", "dana", "erin")
         operator.work()
         if day in EVENTFUL:
             journeys.assert_store_is_current(team)

@@ -1,5 +1,6 @@
 """The company's servers and workstations."""
 
+import itertools
 import json
 import shlex
 import shutil
@@ -35,6 +36,7 @@ class Company:
 
     Settings are `name=value`. `prepare` runs just before the root token is revoked: `sh("root", ...)` works only there.
     With `sso=False` the provider runs, but Holdfast does not know it. Nobody is logged in at first.
+    The root token has confirmed that the local and LDAP users have no account at the providers that Holdfast knows.
 
         with Company() as company:
             company.login("ana")
@@ -119,6 +121,12 @@ class Company:
         for name in names:
             self.sh(name, self.login_command(name))
 
+    def accept_link(self, *names: str) -> None:
+        """Each of these linked logins accepts the others. They are logged in."""
+        principals = {name: self.json(name, "holdfast token get")["principal"] for name in names}
+        for owner, other in itertools.permutations(names, 2):
+            self.sh(owner, shlex.join(["holdfast", "entity", "link", principals[owner], principals[other]]))
+
     def update(self, person: Person) -> None:
         """Adds or replaces an account at the provider or in the directory. Holdfast learns of it at the next login."""
         assert person.method != "password", "a local user is changed with `holdfast user`"
@@ -179,6 +187,7 @@ class Company:
             set_up.configure_sso(self, root)
         set_up.archive_audit_log(self, root)
         self._archived_at = time.monotonic()
+        set_up.confirm_no_owners(self, root, "password", *(["ldap"] if self._sso else []))
         if self._prepare:
             self._prepare(self)
         set_up.revoke_root_token(self)

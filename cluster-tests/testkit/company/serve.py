@@ -7,7 +7,7 @@ import signal
 from pathlib import Path
 
 from .company import Company
-from .people import PASSWORD, Person
+from .people import PASSWORD, Person, default_people
 
 
 def serve(arguments: list[str]) -> None:
@@ -16,10 +16,12 @@ def serve(arguments: list[str]) -> None:
     parser.add_argument("settings", nargs="*", metavar="SETTING", help="a setting of the nodes, as name=value")
     parser.add_argument("--no-sso", action="store_true", help="start the provider, but do not configure it in Holdfast")
     parser.add_argument("--prepare", type=Path, metavar="FILE", help="a shell script that runs with the root token")
+    parser.add_argument("--ldap-too", action="append", default=[], metavar="NAME", help="add NAME-ldap with the address of NAME")
     parser.add_argument("--json", action="store_true", help="print the description as one line of JSON")
     options = parser.parse_args(arguments)
     script = options.prepare.read_text() if options.prepare else ""
-    with Company(*options.settings, sso=not options.no_sso, prepare=lambda company: company.sh("root", script)) as company:
+    everyone = [*default_people(), *(Person(f"{name}-ldap", "ldap", email=f"{name}@example.org") for name in options.ldap_too)]
+    with Company(*options.settings, people=everyone, sso=not options.no_sso, prepare=lambda it: it.sh("root", script)) as company:
         facts = _facts(company)
         people = {name: _person(company, person) for name, person in company.people.items()}
         if options.json:

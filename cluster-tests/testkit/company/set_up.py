@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from ..processes import until
 from .api import Api
-from .people import ADMINISTRATOR
+from .people import ADMINISTRATOR, PASSWORD
 
 if TYPE_CHECKING:
     from .company import Company
@@ -66,6 +66,16 @@ def archive_audit_log(company: "Company", root: Api) -> None:
     root.call("DELETE", "/api/v1/policies/filler")
     until("the first records are archived", lambda: root.call("GET", "/api/v1/audit/head")["held_seq"] > 1, pause=0.2)
     company.cluster.run("audit", "retention", "put", "400d", "-e", "production")
+
+
+def confirm_no_owners(company: "Company", root: Api, *methods: str) -> None:
+    """States that each person with one of these login methods has no other account, so that all count as different people."""
+    for person in (person for person in company.people.values() if person.method in methods):
+        # Holdfast knows a directory's user from their first login on.
+        if person.method == "ldap":
+            login = Api(company.url, company.ca_file).call("POST", f"/v1/auth/ldap/login/{person.name}", {"password": PASSWORD})
+            Api(company.url, company.ca_file, login["auth"]["client_token"]).call("DELETE", "/api/v1/tokens/self")
+        root.call("POST", "/api/v1/entity-duplicates/no-owner", {"name": person.name})
 
 
 def revoke_root_token(company: "Company") -> None:

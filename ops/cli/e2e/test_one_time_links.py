@@ -127,13 +127,6 @@ class Links(ProxyCase):
         self.assertIn("must enrol", self.accept({"token": said.stdout.strip().rpartition("=")[2]}, 400)["detail"])
         self.assertNotIn("password alone", self.fails(0, "", "holdfast user reset $APP --totp --yes").stderr)
 
-    def test_a_new_user_who_is_probably_someone_else_is_reported(self):
-        self.assertNotIn("same person", self.fails(0, "", "holdfast user invite $APP-dana --policy $APP").stderr)
-        self.write("password", PASSWORD)
-        for line in ("invite $APP-Dana", "create $APP-DANA --password-file password"):
-            said = self.fails(0, f"same person as {self.app}-dana", f"holdfast user {line} --policy $APP")
-            self.assertIn("holdfast entity duplicates", said.stderr)
-
     def test_an_invitation_is_revoked_by_whatever_supersedes_it(self):
         self.invite()
         for line in (

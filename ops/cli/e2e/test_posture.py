@@ -54,6 +54,7 @@ OF_ACCESS = [
     ("no-rotation", "locked/issued"),
     ("shared-approver", "ben"),
     ("likely-duplicate", "twin"),
+    ("unowned-login", "staff1"),
     ("too-few-approvers", "production:other/"),
     ("wide-policy", "recent"),
     ("wide-policy", "operators"),
@@ -282,7 +283,10 @@ class PlantedAccess(AdviceCase):
             for name in ada ben cleo leaver twin; do
                 holdfast user create $name --policy administrator --password-file password
             done
-            for name in ada cleo leaver; do holdfast login $name --password-file password --out $name; done
+            for name in ada cleo leaver twin; do holdfast login $name --password-file password --out $name; done
+            holdfast entity put twins; holdfast entity link twins twin; holdfast entity link twins guests.twin
+            holdfast --token-file twin entity unlink twins guests.twin
+            for name in ada ben cleo leaver; do holdfast user confirm $name --no-owner; done
             mv ada administrator
             holdfast --token-file leaver get -e production locked/key locked/issued -o json
             holdfast --token-file leaver machine secret-id create bound --ttl 1h
@@ -337,6 +341,9 @@ class PlantedAccess(AdviceCase):
             self.administer(f"{command} --revoke")
         elif "two commands" in needs:
             self.administer(re.search('holdfast entity distinct [^"]+', printed)[0])
+        elif "has none" in needs:
+            self.assertIn(finding["subject"], [login["principal"] for login in json.loads(printed)["unowned"]])
+            self.sh(f"holdfast user confirm {finding['subject']} --no-owner")
         elif "what to remove" in needs:
             self.administer("for number in $(seq 10); do holdfast alert sink delete log$number --yes; done")
 

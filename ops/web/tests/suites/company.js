@@ -9,7 +9,8 @@ import { inspect, reveal } from "../support/team.js";
 const MANUAL = readFileSync(join(ROOT, "ops/docs/use/web-ui.md"), "utf8");
 const [DOCUMENTED_POLICY] = /^holdfast policy put sso-setup (.*\\\n)*.*$/m.exec(MANUAL);
 const start = () =>
-  startCompany(`${DOCUMENTED_POLICY}\nholdfast user create sam --policy sso-setup --password-file "$PASSWORD_FILE"`);
+  startCompany(`${DOCUMENTED_POLICY}
+    for name in sam sue; do holdfast user create $name --policy sso-setup --password-file "$PASSWORD_FILE"; done`);
 
 const clientSecret = () => readFileSync(cluster.facts.client_secret_file, "utf8").trim();
 
@@ -80,10 +81,19 @@ async function findsPeopleByName(admin) {
   await inspect(admin, "break-glass-by-name");
 }
 
-/** Local users have the names of accounts at the provider. */
+/** Colleagues state that these local users have no account at the new provider. */
+async function confirmNoOwners(...names) {
+  const tokens = [await cluster.logIn("sam"), await cluster.logIn("sue")];
+  for (const name of names)
+    for (const token of tokens) {
+      const { unowned } = await cluster.api("POST /entity-duplicates/no-owner", { name }, { token });
+      if (!unowned?.length) break;
+    }
+}
+
+/** Accounts in the directory have the addresses of accounts at the provider. */
 async function decidesAboutDuplicates(admin) {
-  for (const name of ["ana", "dan"])
-    await cluster.api(`POST /users/${name}/invitation`, { grants: { policies: ["developers"], ttl_ms: 60_000 } });
+  for (const name of ["ana-ldap", "dan-ldap"]) await cluster.sh(name, cluster.facts.people[name].login);
   await admin.go("access/users");
   await admin.sees("Likely duplicates");
   await inspect(admin, "duplicates");
@@ -97,7 +107,6 @@ async function decidesAboutDuplicates(admin) {
   await admin.row(/Ana Example.*proved.*mfa/);
   await inspect(admin, "person");
   await admin.click("Offboard");
-  await admin.row(/user:ana/);
   await admin.row(/app\/key/);
   assert.equal(await admin.page.getByRole("link", { name: "app/key" }).count(), 1);
   await inspect(admin, "offboard-person");
@@ -130,6 +139,7 @@ scenario(
     assert.equal(login.replace(/ --callback-port \d+$/, ""), command);
     assert.equal((await cluster.sh("dan", `${login} >&2; holdfast get -e development app/key`)).trim(), value);
 
+    await confirmNoOwners("ada", "cleo");
     await findsPeopleByName(ada);
     await decidesAboutDuplicates(ada);
   },

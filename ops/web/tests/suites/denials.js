@@ -97,6 +97,7 @@ scenario(
       password: cluster.password,
       grants: { policies: ["helpdesk"], ttl_ms: 600_000 },
     });
+    cluster.cli("user", "confirm", "hal", "--no-owner");
     const [hal, route] = [await open("hal"), await linkFor(ana, "billing/other", "1 day")];
     await hal.go(route);
     await hal.click("Give access");

@@ -21,6 +21,7 @@ export async function startCompany(script) {
   const company = new Company();
   writeFileSync(company.file("prepare.sh"), `PASSWORD_FILE=password\n${script}`);
   const command = [...TESTKIT, "company", "--no-sso", "--json", "--prepare", company.file("prepare.sh")];
+  command.push("--ldap-too=ana", "--ldap-too=dan");
   company.process = launch("env", command, ["ignore", "pipe", "inherit"]);
   for await (const line of createInterface(company.process.stdout)) {
     if (line === "ready") {
