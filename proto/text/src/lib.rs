@@ -43,18 +43,16 @@ pub struct DecodeError {
 /// # Errors
 /// If they are binary, malformed, or in another encoding.
 pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, DecodeError> {
-    let mut decoder = UTF_8.new_decoder();
-    // A buffer that grew would leave copies of the text behind.
-    let capacity = decoder.max_utf8_buffer_length_without_replacement(bytes.len()).expect("the input fits in memory");
-    let mut text = Zeroizing::new(String::with_capacity(capacity));
-    let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
+    let (encoding, mark_bytes) = Encoding::for_bom(bytes).unwrap_or((UTF_8, 0));
+    let content = &bytes[mark_bytes..];
+    let Prefix { text, is_complete } = if encoding == UTF_8 { utf8_prefix(content) } else { utf16_prefix(content, encoding) };
     let zero = text.find('\0');
     let reason = match bytes {
         _ if zero.is_some() => {
             "this contains a zero byte, so it is binary, UTF-32, or UTF-16 without a byte-order mark: save it as UTF-8"
         }
-        _ if result == DecoderResult::InputEmpty => return Ok(text),
-        _ if decoder.encoding() != UTF_8 => "this is damaged UTF-16: save it as UTF-8",
+        _ if is_complete => return Ok(text),
+        _ if encoding != UTF_8 => "this is damaged UTF-16: save it as UTF-8",
         // An ASN.1 SEQUENCE longer than 127 bytes, as in DER certificates, keys and PKCS#12 files.
         [0x30, 0x81..=0x83, ..] => {
             "this is a binary (DER or PKCS#12) certificate or key: convert it to PEM with `openssl x509 -inform der`, `openssl \
@@ -64,6 +62,27 @@ pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, DecodeError> {
     };
     let (line, column) = line_column(&text, zero.unwrap_or(text.len()));
     Err(DecodeError { line, column, reason })
+}
+
+/// The text before the first malformed sequence.
+struct Prefix {
+    text: Zeroizing<String>,
+    is_complete: bool,
+}
+
+/// The text may be a key, and the SIMD validator of `encoding_rs` would leave 64 bytes of it on the stack.
+fn utf8_prefix(bytes: &[u8]) -> Prefix {
+    let valid = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+    Prefix { text: Zeroizing::new(valid.to_owned()), is_complete: valid.len() == bytes.len() }
+}
+
+fn utf16_prefix(bytes: &[u8], encoding: &'static Encoding) -> Prefix {
+    let mut decoder = encoding.new_decoder_without_bom_handling();
+    // A buffer that grew would leave copies of the text behind.
+    let capacity = decoder.max_utf8_buffer_length_without_replacement(bytes.len()).expect("the input fits in memory");
+    let mut text = Zeroizing::new(String::with_capacity(capacity));
+    let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
+    Prefix { text, is_complete: result == DecoderResult::InputEmpty }
 }
 
 /// Whether `bytes` start with a byte-order mark, which a value stored verbatim would retain.
