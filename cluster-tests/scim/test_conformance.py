@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 from testkit import Cluster
@@ -80,26 +81,46 @@ def test_entra_changes_deactivates_and_deletes_a_user(provider):
 def test_bad_input_gets_a_scim_error_and_changes_nothing(provider):
     path = provider.create(userName="kept@example.org")
     before = provider.call("GET", "/Users")
-    deactivate = {"op": "replace", "path": "active", "value": False}
+    rename = {"op": "replace", "path": "userName", "value": "other"}
 
     def patch(**second):
-        return {"schemas": [PATCH], "Operations": [deactivate, {"op": "add", **second}]}
+        return {"schemas": [PATCH], "Operations": [rename, {"op": "add", **second}]}
 
     for status, method, target, body in [
         (400, "PATCH", path, patch(path="nonsense", value=1)),
         (400, "PATCH", path, patch(path="displayName", value="x" * 513)),
-        (400, "PUT", path, b'{"schemas": ["%s"], "userName": "a", "active": false, "ACTIVE": true}' % USER.encode()),
+        (400, "PUT", path, b'{"schemas": ["%s"], "userName": "a", "USERNAME": "b"}' % USER.encode()),
         (400, "PUT", path, b"[" * 10_000),
         (400, "PUT", path, b"\xff\xfe"),
         (400, "GET", "/Users?filter=active%20eq%20true", None),
         (404, "DELETE", "/Users/%ff", None),
-        (404, "POST", "/Groups", {"displayName": "administrators"}),
+        (501, "POST", "/Groups", {"displayName": "administrators"}),
         (405, "DELETE", "/Users", None),
         (413, "PATCH", path, patch(path="title", value="x" * 70_000)),
     ]:
         answer = provider.call(method, target, body)
         assert (answer[0], answer[1]["status"]) == (status, str(status)), (method, target, answer)
     assert provider.call("GET", "/Users") == before
+
+
+def test_a_deactivation_is_applied_whatever_else_the_request_contains(provider):
+    for index, (path, value) in enumerate([("nonsense", 1), ("displayName", "x" * 513), ("title", "x" * 70_000)]):
+        user = provider.create(userName=f"leaver{index}@example.org")
+        deactivate = {"op": "replace", "path": "active", "value": False}
+        status, stored = provider.patch(user, {"op": "add", "path": path, "value": value}, deactivate)
+        assert (status, stored["active"], stored.get("displayName")) == (200, False, None), path
+
+
+def test_the_probes_of_providers_get_lists(provider):
+    user_id = provider.create(userName="probe", emails=[{"type": "work", "value": "probe@example.org"}]).removeprefix("/Users/")
+    for path, text, count in [
+        ("/Groups", 'displayName eq "staff"', 0),
+        ("/Users", 'emails[type eq "work"].value eq "Probe@example.org"', 1),
+        ("/Users", f"id eq {user_id}", 1),
+        ("/Users", f'id eq "{user_id}" and manager eq "7"', 0),
+    ]:
+        status, found = provider.call("GET", f"{path}?filter={quote(text)}")
+        assert (status, found["totalResults"]) == (200, count), text
 
 
 def test_posture_is_quiet_until_the_token_is_revoked(cluster, enabled, provider):

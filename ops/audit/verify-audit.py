@@ -160,6 +160,7 @@ NAMES_TEXT = """
 1045:person.list 1046:person.end-date 1047:person.end 1048:person.sign-out
 1070:access-review.start 1071:access-review.decide 1072:access-review.finish 1073:access-review.read
 1055:scim.enable 1056:scim.disable 1057:scim.status 1058:scim.read 1059:scim.write 1060:scim.notice 1061:scim.ambiguous
+1110:scim.refused 1111:scim.unmatched 1112:scim.token-lost
 1074:proxy.put 1075:proxy.read 1076:proxy.list 1077:proxy.delete 1078:secret.use 1079:proxy.echo
 1100:person.no-owner
 """

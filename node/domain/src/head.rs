@@ -3,7 +3,7 @@
 use crate::areas::AreaSystemCommand;
 use crate::batch::Decision;
 use crate::command::{Attempt, Command, SystemCommand};
-use crate::decide::areas::break_glass;
+use crate::decide::areas::{break_glass, refused_notice_records};
 use crate::decide::concurrent_edits::{self, LastWrites};
 use crate::decide::guard::alerts::RecentDenials;
 use crate::decide::{
@@ -201,6 +201,7 @@ impl Head {
             events.extend(identity::login::failure_events(&self.state, context, login));
         }
         events.extend(identity::wrong_password_event(&self.state, context, rejection));
+        events.extend(refused_notice_records(&self.state, context, command, rejection));
         events
     }
 }

@@ -86,16 +86,19 @@ impl HttpService {
         // HTTP/2 and later do not use `Connection: close`.
         let can_close = request.version() < Version::HTTP_2;
         let (head, incoming) = request.into_parts();
+        let is_scim = head.uri.path().starts_with(scim::PREFIX);
         let mut response = match body::read(Body::new(incoming)).await {
             Ok(bytes) => {
                 let mut routes = Router::clone(&self.routes);
                 routes.call(axum::extract::Request::from_parts(head, Body::from(bytes))).await.into_response()
             }
-            Err(error) if head.uri.path().starts_with(scim::PREFIX) => {
-                ScimError::new(error.code, error.status.message()).into_response()
-            }
+            Err(error) if is_scim => ScimError::new(error.code, error.status.message()).into_response(),
             Err(error) => error.into_response(),
         };
+        // A node that is sealed or fenced has no SCIM routes.
+        if is_scim && response.status() == StatusCode::SERVICE_UNAVAILABLE {
+            response = ScimError::outage("this node cannot serve requests now: try again later").into_response();
+        }
         count_request(response.status());
         add_security_headers(response.headers_mut());
         if can_close && self.should_close_connection() {

@@ -3,13 +3,16 @@
 use crate::input::text;
 use node_domain::areas::scim::UserAttributes;
 use node_domain::limits;
-use node_services::scim::{Query, parse_patch, parse_user};
+use node_services::scim::{Notice, Query, find_notice, parse_patch, parse_user};
 
 /// Whatever parses can be applied, and no page exceeds the limit.
 pub(super) fn run(bytes: &[u8]) {
     let mut attributes = UserAttributes::default();
     for change in parse_user(bytes).into_iter().chain(parse_patch(bytes)).flatten() {
         attributes.apply(&change);
+    }
+    if let Notice::Deactivation(changes) = find_notice(bytes) {
+        assert!(changes.len() <= limits::SCIM_CHANGES_MAX, "a deactivation has no bound");
     }
     for query in Query::from_body(bytes).into_iter().chain(Query::from_url(text(bytes))) {
         assert!(query.count <= limits::SCIM_PAGE_MAX, "a page has no bound");

@@ -13,7 +13,7 @@ use node_domain::state::FoundPerson;
 use node_domain::{Command, Rejection, State};
 use node_services::api::audit::coverage::SearchDepth;
 use node_services::api::audit::offload_read;
-use node_services::api::leavers::{is_visible_to, leftover_warning, search_audit_log};
+use node_services::api::leavers::{leftover_warning, search_audit_log};
 use node_services::api::people;
 use node_services::request::{Call, Caller, Committed, Reply, ServiceContext, served};
 use proto::v1;
@@ -44,7 +44,8 @@ impl OffboardingService {
         }
         let verdict = if message.with_verdict { Some(self.verdict(&caller, &committed, &person).await?) } else { None };
         let all = state.inventory(&person);
-        let is_visible = |item: &Item| is_visible_to(&caller, &committed, item);
+        let access = caller.token_for_reply(&committed.view).ok().map(|token| caller.access(&committed.view, token));
+        let is_visible = |item: &Item| access.as_ref().is_some_and(|access| state.may_list_item(access, item));
         let items: Vec<_> =
             all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(|item| to_proto(state, item)).collect();
         let unknown = state.owned_objects().filter(|item| state.owner_of(&item.id).1 == OwnerState::Unknown && is_visible(item));
@@ -80,7 +81,7 @@ impl OffboardingService {
         offload_read(move || {
             let access = caller.access(&view, &token);
             let verdict = view.state.offboarding_verdict(&person, &access, search.as_ref());
-            Ok(verdict::to_proto(&view.state, &person, &verdict, |item| view.state.authorize_item(&access, item).is_ok()))
+            Ok(verdict::to_proto(&view.state, &person, &verdict, |item| view.state.may_list_item(&access, item)))
         })
         .await
     }
@@ -145,6 +146,11 @@ impl OffboardingService {
     }
 
     async fn authorize(&self, caller: &Caller, name: &str) -> Result<(), Rejection> {
+        let view = self.0.view();
+        let may_audit = |token| view.state.evaluate(&caller.access(&view, token), Capability::Audit, None, "").is_allowed();
+        if caller.operation == Operation::OffboardRead && caller.token(&view).is_ok_and(may_audit) {
+            return Ok(());
+        }
         self.0.authorize(caller, Capability::Identities, None, name).await
     }
 

@@ -18,7 +18,7 @@ pub(super) fn to_proto(
     let mut unlisted = BTreeSet::new();
     for item in &verdict.items {
         if open.len() < LISTED_ITEMS_MAX && is_visible(item) {
-            let remedy = item.id.kind.ending().remedy().unwrap_or_default().to_owned();
+            let remedy = state.item_remedy(item);
             open.push(v1::OpenOffboardingItem {
                 id: item.id.to_string(),
                 remedy,

@@ -1,6 +1,6 @@
 //! Serves the provider's requests. Each is authenticated, rate-limited and recorded like any other call.
 
-use super::routes::{Action, Route, unknown_user};
+use super::routes::{Action, Fallback, Route, unknown_user};
 use super::to_command;
 use axum::body::Bytes;
 use axum::extract::rejection::PathRejection;
@@ -33,11 +33,19 @@ async fn answer(services: &ServiceContext, path: &str, head: Parts, body: Bytes)
     let route = Route::parse(path)?;
     let mount = route.mount.clone();
     let base = base_url(services, &head, &mount);
-    let parsed = parse(&route, &head, &body, &base);
+    let mut parsed = parse(&route, &head, &body, &base);
+    let mut write_operation = Operation::ScimWrite;
+    if parsed.is_err() {
+        match route.fallback(&head.method, &body) {
+            Fallback::Deactivate(action) => parsed = Ok((action, Projection::default())),
+            Fallback::Report => write_operation = Operation::ScimNotice,
+            Fallback::Refuse => {}
+        }
+    }
     let is_write = route.is_write(&head.method);
     let call = to_call(head, v1::ScimMountRequest { mount: mount.clone() });
     let (caller, message) =
-        if is_write { services.receive_change(call, Operation::ScimWrite) } else { services.receive(call, Operation::ScimRead) };
+        if is_write { services.receive_change(call, write_operation) } else { services.receive(call, Operation::ScimRead) };
     let command = match &parsed {
         Ok((Action::Write(id, write), _)) => Ok(ScimCommand::Write { mount: mount.clone(), id: *id, write: write.clone() }),
         Ok(_) => Ok(ScimCommand::Read { mount: mount.clone() }),
@@ -56,6 +64,9 @@ async fn answer(services: &ServiceContext, path: &str, head: Parts, body: Bytes)
 fn parse(route: &Route<'_>, head: &Parts, body: &[u8], base: &str) -> Result<(Action, Projection), ScimError> {
     if head.headers.contains_key(IF_MATCH) {
         return Err(ScimError::new(StatusCode::PRECONDITION_FAILED, "users have no versions, so If-Match is not supported"));
+    }
+    if let Some(action) = route.groups(&head.method) {
+        return Ok((action?, Projection::default()));
     }
     let query = Query::from_url(head.uri.query().unwrap_or_default())?;
     Ok((route.action(&head.method, &query, body, base)?, query.projection))
@@ -81,7 +92,11 @@ fn respond(
         Action::Get(id) | Action::Write(id, UserWrite::Update(_)) => response(StatusCode::OK, &user(id)?),
         Action::Write(_, UserWrite::Delete) => StatusCode::NO_CONTENT.into_response(),
         Action::Write(id, UserWrite::Create(_)) => {
-            let mut created = response(StatusCode::CREATED, &user(id)?);
+            // An inactive user who cannot be created is still a notice, which was accepted.
+            let detail =
+                "the deactivation was applied, but no user was created: userName and externalId must be valid and unique";
+            let conflict = |_| ScimError { kind: Some("uniqueness"), ..ScimError::new(StatusCode::CONFLICT, detail) };
+            let mut created = response(StatusCode::CREATED, &user(id).map_err(conflict)?);
             if let Ok(location) = HeaderValue::try_from(resources::location(base, id)) {
                 created.headers_mut().insert(LOCATION, location);
             }

@@ -61,6 +61,7 @@ fn endpoint(services: &ServiceContext, state: &State, connection: &ScimConnectio
         url: format!("{}{PREFIX}{}", services.http.base_url().unwrap_or_default(), connection.mount),
         token_accessor: token.map(|token| token.accessor.to_string()).unwrap_or_default(),
         token_expires_at_ms: ms_or_zero(token.and_then(|token| token.expires)),
+        token_creator_has_left: token.is_some_and(|token| state.has_creator_left(token)),
         user_count: state.areas().scim.count(&connection.mount) as u64,
         ..Default::default()
     }

@@ -173,8 +173,7 @@ pub enum CommandReply {
 }
 
 impl CommandReply {
-    /// The reply to a SCIM deactivation that matches several people. It changes nothing, but is no rejection, because a rejection
-    /// cannot raise an alert.
+    /// The reply of a leader of the previous release to a SCIM deactivation that matches several people. It has changed nothing.
     pub const AMBIGUOUS: CommandReply = CommandReply::Versions(Vec::new());
 
     /// The first version that it allows a node to decrypt.

@@ -5,7 +5,7 @@
 macro_rules! offboarding {
     ($($before:tt)*) => {
         table! { $($before)*
-            /// List what a person holds and has set up.
+            /// List what a person holds and has set up. `audit` is enough too.
             OffboardRead = 670 "offboard.read" Identities Query Allowed,
             /// Revoke, pause or transfer one item of a person. Also requires the permission to manage that item.
             OffboardApply = 671 "offboard.apply" Identities AccessChange Admin NotReplayed,

@@ -147,6 +147,9 @@ impl Requirement {
             Operation::PolicyRead | Operation::PolicyList | Operation::RoleRead | Operation::RoleList => {
                 Requirement::All(vec![permission(&[Capability::Policies, Capability::Audit])])
             }
+            Operation::OffboardRead | Operation::ScimStatus => {
+                Requirement::All(vec![permission(&[Capability::Identities, Capability::Audit])])
+            }
             Operation::AlertList => Requirement::All(vec![permission(&[Capability::Alerts, Capability::Audit])]),
             // The recorded subject is the query, not a path.
             operation if operation.is_journal_query() => in_system(""),

@@ -49,6 +49,31 @@ impl State {
         self.authorize(access, capability, item.id.environment.as_ref(), item.subject.as_str()).map(drop)
     }
 
+    /// Whether an offboarding lists an item for this caller. An auditor can read its name in the audit log anyway.
+    #[must_use]
+    pub fn may_list_item(&self, access: &AccessContext<'_>, item: &Item) -> bool {
+        self.authorize_item(access, item).is_ok()
+            || (self.evaluate(access, Capability::Audit, None, "").is_allowed()
+                && self.evaluate(access, Capability::Audit, item.id.environment.as_ref(), &item.subject).is_allowed())
+    }
+
+    /// The mount whose identity provider holds this item as its SCIM token. An offboarding does not revoke that, or the provider
+    /// could not report the next leaver. It stays open until the token is replaced.
+    #[must_use]
+    pub fn scim_mount_of(&self, item: &Item) -> Option<&str> {
+        let mut connections = self.areas.scim.connections().filter(|_| item.id.kind == ItemKind::OrphanToken);
+        connections.find(|connection| connection.token.to_string() == item.id.name).map(|connection| connection.mount.as_str())
+    }
+
+    /// What an administrator has to do about an open item.
+    #[must_use]
+    pub fn item_remedy(&self, item: &Item) -> String {
+        match self.scim_mount_of(item) {
+            Some(mount) => format!("run `holdfast scim enable {mount}`, and enter the new token at the identity provider"),
+            None => item.id.kind.ending().remedy().unwrap_or_default().to_owned(),
+        }
+    }
+
     /// The actions that would have an effect on an item now. A disabled entity's tokens can still be revoked, because enabling the
     /// entity would make them valid again. So can an entity that only SCIM has disabled, because a reactivation would enable it.
     #[must_use]
@@ -57,7 +82,7 @@ impl State {
         let entry = || self.areas.entities.find(false, &item.id.name);
         let is_provisional =
             kind == ItemKind::Entity && entry().is_some_and(|entry| self.areas.scim.has_disabled(entry.id, entry.version));
-        let is_open = item.is_active || kind == ItemKind::Tokens || is_provisional;
+        let is_open = (item.is_active || kind == ItemKind::Tokens || is_provisional) && self.scim_mount_of(item).is_none();
         kind.actions().iter().copied().filter(|action| is_open || *action == ActionKind::Transfer).collect()
     }
 
@@ -149,10 +174,9 @@ impl State {
             .filter(|token| self.lineage_principals(token).into_iter().any(is_leaver))
             .map(|token| {
                 let detail = match self.areas.scim.connections().find(|connection| connection.token == token.accessor) {
-                    Some(connection) => format!(
-                        "the identity provider's SCIM token: replace it with `holdfast scim enable {}`, or leavers are not reported",
-                        connection.mount
-                    ),
+                    Some(connection) => {
+                        format!("the identity provider's SCIM token: replace it with `holdfast scim enable {}`", connection.mount)
+                    }
                     None => format!("for {}", token.principal),
                 };
                 Item { expires: last_expiry(&[token]), ..item(ItemKind::OrphanToken, token.accessor, &token.principal, detail) }

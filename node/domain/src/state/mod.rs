@@ -80,6 +80,7 @@ pub use loader::StateLoader;
 pub use people::{Duplicate, FoundPerson, ListedPerson, NameMatch, PersonStatus};
 pub use receipts::{Receipt, ReceiptVersions, Receipts};
 pub use rows::{LoadStateError, StateRow};
+pub(crate) use scim::ScimMatch;
 pub(crate) use vault_mounts::AuthMountLimits;
 pub use vault_mounts::{AuthMount, MountTtls};
 pub use verdict::{AuditSearch, OffboardingVerdict};

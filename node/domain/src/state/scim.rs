@@ -7,14 +7,18 @@ use crate::areas::scim::{LoginKeys, MatchKind, ScimConnection, ScimUser};
 use crate::identity::{Issuer, jwt_principal};
 use crate::ids::PrincipalName;
 use crate::token::Token;
-use std::collections::BTreeSet;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// The people whom a user may mean.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Matches {
-    /// Each is another person.
-    pub(crate) people: Vec<Leaver>,
-    /// Another active user matches one of them equally well.
+/// A person for whom a user stands, or has stood.
+#[derive(Clone, Debug)]
+pub(crate) struct ScimMatch {
+    pub(crate) person: Leaver,
+    /// The most reliable attribute that names one of their logins.
+    pub(crate) kind: MatchKind,
+    /// Another active user matches that login too.
+    pub(crate) is_shared: bool,
+    /// That user matches it equally well.
     pub(crate) is_contested: bool,
 }
 
@@ -32,6 +36,13 @@ impl State {
         self.token_by_accessor(&connection.token).filter(|token| self.is_active_at(token, self.stamp))
     }
 
+    /// Whether someone who has seen this token, because they created it, has left.
+    #[must_use]
+    pub fn has_creator_left(&self, token: &Token) -> bool {
+        let has_left = |name: &PrincipalName| self.areas.offboarding.left(name).is_some() || self.is_principal_disabled(name);
+        self.lineage_principals(token).into_iter().filter(|name| **name != token.principal).any(has_left)
+    }
+
     /// The enabled logins of people at this mount whom no user matches, so that the provider cannot report that they have left.
     #[must_use]
     pub fn logins_without_scim(&self, mount: &str) -> Vec<&PrincipalName> {
@@ -39,9 +50,9 @@ impl State {
         let roles = self.roles_at(mount);
         // A principal may have a hash in place of its subject, so subjects cannot be looked up among the users.
         let by_subject = |user: &ScimUser| principals_with_subject(&roles, &user.attributes.external_id);
-        let covered: BTreeSet<PrincipalName> = scim.listed_from(mount, 0).flat_map(by_subject).collect();
+        let covered = LazyCell::new(|| scim.listed_from(mount, 0).flat_map(by_subject).collect::<BTreeSet<PrincipalName>>());
         let is_covered = |login: &PrincipalName| {
-            covered.contains(login) || scim.matching(mount, self.login_keys(login)).iter().any(|(_, user)| !user.is_deleted)
+            scim.matching(mount, self.login_keys(login)).iter().any(|(_, user)| !user.is_deleted) || covered.contains(login)
         };
         let logins = self.areas.people.profiles().filter(|profile| profile.provider == mount).map(|profile| &profile.principal);
         logins.filter(|login| self.can_log_in(login) && !is_covered(login)).collect()
@@ -60,56 +71,83 @@ impl State {
         covered
     }
 
-    /// The people whom a user means: by the external id, or else by the best of its names and addresses. `was_active` says whether
-    /// the user was active until now. If not, an active user who matches equally well has taken over the login.
-    pub(crate) fn people_matching(&self, user: &ScimUser, was_active: bool) -> Matches {
-        let mut candidates = self.candidates_by_id(user);
-        if candidates.is_empty() {
-            candidates = self.candidates_by_name(user);
+    /// Everyone whom a present or former attribute of the user names, best match first, unless an active user matches their login
+    /// better. `was_active` says whether the user was active until now. If not, an equally good match is enough for the other user.
+    pub(crate) fn people_matching(&self, user: &ScimUser, was_active: bool) -> Vec<ScimMatch> {
+        let mut candidates = self.candidates(user);
+        candidates.sort_by_key(|candidate| candidate.kind);
+        let mut people: Vec<(&str, ScimMatch)> = Vec::new();
+        for Candidate { kind, keys, person } in candidates {
+            let others = self.areas.scim.matching(&user.mount, keys).into_iter();
+            let rival = others.filter(|(_, other)| is_other_active(other, user)).map(|(kind, _)| kind).min();
+            let is_contested = rival == Some(kind) && kind != MatchKind::ExternalId;
+            if rival.is_some_and(|rival| rival < kind) || (is_contested && !was_active) {
+                continue;
+            }
+            // One subject is one person, whichever roles they use.
+            let same = people.iter_mut().find(|(subject, other)| {
+                (other.person.entity.is_some() && other.person.entity == person.entity)
+                    || !other.person.principals.is_disjoint(&person.principals)
+                    || (!subject.is_empty() && *subject == keys.subject)
+            });
+            match same {
+                Some((_, other)) => other.person.principals.extend(person.principals),
+                None => people.push((keys.subject, ScimMatch { person, kind, is_shared: rival.is_some(), is_contested })),
+            }
         }
-        let best_other = |candidate: &Candidate<'_>| {
-            let others = self.areas.scim.matching(&user.mount, candidate.keys).into_iter();
-            let others = others
-                .filter(|(kind, other)| other.id != user.id && (other.deactivation.is_none() || *kind == MatchKind::ExternalId));
-            others.map(|(kind, _)| kind).min().filter(|_| candidate.kind != MatchKind::ExternalId)
-        };
-        candidates.retain(|own| best_other(own).is_none_or(|other| own.kind < other || (own.kind == other && was_active)));
-        let best = candidates.iter().map(|candidate| candidate.kind).min();
-        candidates.retain(|candidate| Some(candidate.kind) == best);
-        let is_contested = candidates.iter().any(|candidate| best_other(candidate) == best);
-        Matches { people: distinct_people(candidates), is_contested }
+        people.into_iter().map(|(_, found)| found).collect()
     }
 
-    fn candidates_by_id(&self, user: &ScimUser) -> Vec<Candidate<'_>> {
-        let id = &user.attributes.external_id;
-        let is_known = |login: &PrincipalName| {
-            self.areas.entities.alias_for(login).is_some() || self.areas.people.profile(login).is_some() || self.has_tokens(login)
-        };
-        let mut logins = principals_with_subject(&self.roles_at(&user.mount), id);
-        logins.retain(is_known);
-        // One subject is one person, whichever roles they use.
-        let principals: BTreeSet<PrincipalName> = logins.iter().flat_map(|login| self.leaver(login).principals).collect();
-        let entity = logins.iter().find_map(|login| self.leaver(login).entity);
-        let by_subject = (!logins.is_empty()).then_some(Leaver { principals, entity });
-        let by_alias = self.alias_named(&user.mount, id).map(|alias| self.owner_of_alias(alias));
-        let candidate = |person| Candidate { kind: MatchKind::ExternalId, keys: LoginKeys::default(), person };
-        by_subject.into_iter().chain(by_alias).map(candidate).collect()
-    }
-
-    /// Addresses have no index, so this compares each profile. Only a deactivation whose external id matches nobody gets here.
-    fn candidates_by_name(&self, user: &ScimUser) -> Vec<Candidate<'_>> {
+    /// Addresses have no index, so this compares each profile.
+    fn candidates(&self, user: &ScimUser) -> Vec<Candidate<'_>> {
         let names: BTreeSet<String> = user.names().collect();
+        let former_ids: Vec<&String> = user.former_names.iter().filter(|name| !self.is_name_taken(user, name)).collect();
+        let by_subject = self.logins_by_subject(user, &former_ids);
         let aliases: Vec<&Alias> = names.iter().filter_map(|name| self.alias_named(&user.mount, name)).collect();
         let is_named = |text: &str| names.iter().any(|name| name.eq_ignore_ascii_case(text)) || !text.is_ascii();
         let profiles = self.areas.people.profiles().filter(|profile| profile.provider == user.mount);
         let by_profile =
             profiles.filter(|profile| is_named(&profile.attributes.email) || is_named(subject_of(&profile.principal)));
-        let logins =
-            by_profile.map(|profile| &profile.principal).chain(aliases.iter().copied().flat_map(|alias| &alias.principals));
-        let logins = logins.map(|login| (self.login_keys(login), self.leaver(login)));
-        let unused = aliases.iter().copied().filter(|alias| alias.principals.is_empty());
-        let unused = unused.map(|alias| (LoginKeys { account: &alias.name, ..LoginKeys::default() }, self.owner_of_alias(alias)));
-        logins.chain(unused).filter_map(|(keys, person)| Some(Candidate { kind: user.match_kind(keys)?, keys, person })).collect()
+        let mut logins: BTreeSet<&PrincipalName> = by_profile.map(|profile| &profile.principal).collect();
+        logins.extend(aliases.iter().copied().flat_map(|alias| &alias.principals));
+        let kind_of = |keys: LoginKeys<'_>| {
+            let is_former = |id: &&String| id.eq_ignore_ascii_case(keys.subject) || id.eq_ignore_ascii_case(keys.account);
+            let kind = user.match_kind(keys)?;
+            Some(if former_ids.iter().any(is_former) { kind.min(MatchKind::FormerId) } else { kind })
+        };
+        let mut candidates = Vec::new();
+        for (login, kind) in by_subject {
+            let stored = self.areas.people.profile(&login).map(|profile| &profile.principal);
+            let keys = stored.map(|login| self.login_keys(login)).unwrap_or_default();
+            candidates.push(Candidate { kind, keys, person: self.leaver(&login) });
+        }
+        for login in logins {
+            let keys = self.login_keys(login);
+            candidates.extend(kind_of(keys).map(|kind| Candidate { kind, keys, person: self.leaver(login) }));
+        }
+        for alias in aliases.into_iter().filter(|alias| alias.principals.is_empty()) {
+            let keys = LoginKeys { account: &alias.name, ..LoginKeys::default() };
+            candidates.extend(kind_of(keys).map(|kind| Candidate { kind, keys, person: self.owner_of_alias(alias) }));
+        }
+        candidates
+    }
+
+    /// The known logins whose subject is the user's external id, or one of `former_ids`.
+    fn logins_by_subject(&self, user: &ScimUser, former_ids: &[&String]) -> BTreeMap<PrincipalName, MatchKind> {
+        let roles = self.roles_at(&user.mount);
+        let former = former_ids.iter().flat_map(|id| principals_with_subject(&roles, id));
+        let present = principals_with_subject(&roles, &user.attributes.external_id).into_iter();
+        let logins = former.map(|login| (login, MatchKind::FormerId)).chain(present.map(|login| (login, MatchKind::ExternalId)));
+        let is_known = |login: &PrincipalName| {
+            self.areas.entities.alias_for(login).is_some() || self.areas.people.profile(login).is_some() || self.has_tokens(login)
+        };
+        logins.filter(|(login, _)| is_known(login)).collect()
+    }
+
+    /// Whether another active user has this name now.
+    fn is_name_taken(&self, user: &ScimUser, name: &str) -> bool {
+        let mut others = self.areas.scim.named(&user.mount, name).filter(|other| is_other_active(other, user));
+        others.any(|other| other.attributes.keys().any(|key| key.to_lowercase() == name.to_lowercase()))
     }
 
     /// An address that the provider marks as unverified is left out: anyone could have chosen it.
@@ -144,19 +182,6 @@ fn subject_of(login: &PrincipalName) -> &str {
     login.as_str().splitn(3, '/').nth(2).unwrap_or_default()
 }
 
-/// Joins the candidates that share an entity, a login or a subject.
-fn distinct_people(candidates: Vec<Candidate<'_>>) -> Vec<Leaver> {
-    let mut people: Vec<Candidate<'_>> = Vec::new();
-    for candidate in candidates {
-        let is_same = |other: &&mut Candidate<'_>| {
-            (other.person.entity.is_some() && other.person.entity == candidate.person.entity)
-                || !other.person.principals.is_disjoint(&candidate.person.principals)
-                || (!other.keys.subject.is_empty() && other.keys.subject == candidate.keys.subject)
-        };
-        match people.iter_mut().find(is_same) {
-            Some(other) => other.person.principals.extend(candidate.person.principals),
-            None => people.push(candidate),
-        }
-    }
-    people.into_iter().map(|candidate| candidate.person).collect()
+fn is_other_active(other: &ScimUser, user: &ScimUser) -> bool {
+    other.id != user.id && other.deactivation.is_none()
 }

@@ -20,9 +20,10 @@ pub(super) const TEXT_FIELDS: [(&str, TextField); 6] = [
 ];
 
 /// The other attributes of RFC 7643. Providers send them by default, also together with a deactivation, so they are accepted.
-/// They are not stored, and `/Schemas` does not list them.
+/// They are not stored, and `/Schemas` does not list them. Entra ID omits the schema of those of the enterprise extension.
 const NOT_STORED: &str = "schemas id meta nickname profileurl title usertype preferredlanguage locale timezone password phonenumbers \
-                          ims photos addresses groups entitlements roles x509certificates";
+                          ims photos addresses groups entitlements roles x509certificates \
+                          employeenumber costcenter organization division department manager";
 const NAMES_NOT_STORED: [&str; 3] = ["name.middlename", "name.honorificprefix", "name.honorificsuffix"];
 /// Longest part of an unknown path that an error quotes.
 const QUOTED_BYTES_MAX: usize = 64;

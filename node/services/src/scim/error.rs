@@ -22,6 +22,11 @@ impl ScimError {
         ScimError { status, kind: None, detail: detail.into() }
     }
 
+    /// The answer while the cluster cannot decide. The provider must send its notice again, and Okta does so only after 429.
+    pub fn outage(detail: impl Into<String>) -> ScimError {
+        ScimError::new(StatusCode::TOO_MANY_REQUESTS, detail)
+    }
+
     pub(super) fn bad_request(kind: &'static str, detail: impl Into<String>) -> ScimError {
         ScimError { kind: Some(kind), ..ScimError::new(StatusCode::BAD_REQUEST, detail) }
     }
@@ -42,8 +47,8 @@ impl From<Refused> for ScimError {
         match status.code() {
             Code::InvalidArgument => ScimError { kind: Some("invalidValue"), ..error },
             Code::AlreadyExists => ScimError { kind: Some("uniqueness"), ..error },
-            // Without a quorum, the provider must send its notice again.
-            Code::DeadlineExceeded | Code::Unknown => ScimError { status: StatusCode::SERVICE_UNAVAILABLE, ..error },
+            Code::DeadlineExceeded | Code::Unknown => ScimError::outage(error.detail),
+            _ if error.status == StatusCode::SERVICE_UNAVAILABLE => ScimError::outage(error.detail),
             _ => error,
         }
     }
@@ -59,8 +64,9 @@ impl IntoResponse for ScimError {
         let mut response = response(self.status, &body);
         if self.status == StatusCode::UNAUTHORIZED {
             response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-        } else if [StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE].contains(&self.status) {
-            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("5"));
+        } else if self.status == StatusCode::TOO_MANY_REQUESTS {
+            // Providers repeat a request only a few times, so a shorter wait would not outlast an outage.
+            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("30"));
         }
         response
     }

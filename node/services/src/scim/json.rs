@@ -19,7 +19,7 @@ pub(super) fn parse(body: &[u8], schema: &str) -> Result<Object, ScimError> {
     }
     let text =
         proto_text::decode(body).map_err(|error| ScimError::syntax(format!("the body is not valid JSON in UTF-8: {error}")))?;
-    let parsed = serde_json::from_str(&text);
+    let parsed = serde_json::from_str::<Lowercase<true>>(&text);
     let Lowercase(Value::Object(message)) =
         parsed.map_err(|error| ScimError::syntax(format!("the body is not valid JSON in UTF-8: {error}")))?
     else {
@@ -32,17 +32,30 @@ pub(super) fn parse(body: &[u8], schema: &str) -> Result<Object, ScimError> {
     Ok(message)
 }
 
-struct Lowercase(Value);
+/// Parses any JSON, also with invalid UTF-8. Of two members with one name, one that is false wins, and otherwise the last.
+pub(super) fn parse_leniently(body: &[u8]) -> Option<Value> {
+    if body.len() > limits::SCIM_NOTICE_BYTES_MAX {
+        return None;
+    }
+    let text = proto_text::decode(body).unwrap_or_else(|_| String::from_utf8_lossy(body).into_owned().into());
+    serde_json::from_str::<Lowercase<false>>(&text).ok().map(|Lowercase(value)| value)
+}
 
-impl<'de> Deserialize<'de> for Lowercase {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Lowercase, D::Error> {
-        deserializer.deserialize_any(LowercaseVisitor).map(Lowercase)
+pub(super) fn is_false(value: &Value) -> bool {
+    value.as_bool() == Some(false) || value.as_str().is_some_and(|word| word.eq_ignore_ascii_case("false"))
+}
+
+struct Lowercase<const IS_STRICT: bool>(Value);
+
+impl<'de, const IS_STRICT: bool> Deserialize<'de> for Lowercase<IS_STRICT> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_any(LowercaseVisitor::<IS_STRICT>).map(Self)
     }
 }
 
-struct LowercaseVisitor;
+struct LowercaseVisitor<const IS_STRICT: bool>;
 
-impl<'de> Visitor<'de> for LowercaseVisitor {
+impl<'de, const IS_STRICT: bool> Visitor<'de> for LowercaseVisitor<IS_STRICT> {
     type Value = Value;
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,7 +88,7 @@ impl<'de> Visitor<'de> for LowercaseVisitor {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
         let mut array = Vec::new();
-        while let Some(Lowercase(item)) = items.next_element()? {
+        while let Some(Lowercase(item)) = items.next_element::<Lowercase<IS_STRICT>>()? {
             array.push(item);
         }
         Ok(Value::Array(array))
@@ -83,9 +96,13 @@ impl<'de> Visitor<'de> for LowercaseVisitor {
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Value, A::Error> {
         let mut object = Object::new();
-        while let Some((name, Lowercase(value))) = members.next_entry::<String, Lowercase>()? {
-            if object.insert(name.to_ascii_lowercase(), value).is_some() {
+        while let Some((name, Lowercase(value))) = members.next_entry::<String, Lowercase<IS_STRICT>>()? {
+            let name = name.to_ascii_lowercase();
+            if IS_STRICT && object.contains_key(&name) {
                 return Err(A::Error::custom("an attribute is given twice"));
+            }
+            if !object.get(&name).is_some_and(is_false) {
+                object.insert(name, value);
             }
         }
         Ok(Value::Object(object))

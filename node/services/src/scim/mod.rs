@@ -6,6 +6,7 @@ mod attributes;
 pub mod discovery;
 mod error;
 mod json;
+mod notices;
 mod query;
 mod requests;
 pub mod resources;
@@ -13,6 +14,7 @@ pub mod resources;
 mod tests;
 
 pub use error::{ScimError, response};
+pub use notices::{Notice, find_notice};
 pub use query::{Filter, Projection, Query};
 pub use requests::{parse_patch, parse_user};
 

@@ -26,6 +26,11 @@ pub struct Query {
 pub enum Filter {
     UserName(String),
     ExternalId(String),
+    Id(String),
+    /// An address, with the `type` that it must have, if any.
+    Email(String, Option<String>),
+    /// Entra ID asks whether a user has a certain manager. Managers are not stored, so none has.
+    Manager,
 }
 
 /// The paths in `attributes` and `excludedAttributes`, in lower case.
@@ -90,18 +95,49 @@ impl Query {
 
 impl Filter {
     fn parse(text: &str) -> Result<Filter, ScimError> {
-        match equality(text) {
-            Some((attribute, value)) if attribute == "username" => Ok(Filter::UserName(value)),
-            Some((attribute, value)) if attribute == "externalid" => Ok(Filter::ExternalId(value)),
-            _ => Err(ScimError::bad_request("invalidFilter", "the filter must be `userName eq \"…\"` or `externalId eq \"…\"`")),
+        let supported = "the filter must be `ATTRIBUTE eq \"VALUE\"`, for userName, externalId, id or emails.value";
+        Filter::comparison(text)
+            .or_else(|| Filter::manager(text))
+            .ok_or_else(|| ScimError::bad_request("invalidFilter", supported))
+    }
+
+    fn comparison(text: &str) -> Option<Filter> {
+        let text = text.trim();
+        if let Some((start, rest)) = text.split_at_checked("emails[".len())
+            && start.eq_ignore_ascii_case("emails[")
+        {
+            let (selector, rest) = rest.split_once("].")?;
+            let (_, kind) = equality(selector).filter(|(attribute, _)| attribute == "type")?;
+            let (_, address) = equality(rest).filter(|(attribute, _)| attribute == "value")?;
+            return Some(Filter::Email(address, Some(kind)));
         }
+        let (attribute, value) = equality(text)?;
+        match attribute.as_str() {
+            "username" => Some(Filter::UserName(value)),
+            "externalid" => Some(Filter::ExternalId(value)),
+            "id" => Some(Filter::Id(value)),
+            "emails" | "emails.value" => Some(Filter::Email(value, None)),
+            _ => None,
+        }
+    }
+
+    /// `id eq "…" and manager eq "…"`.
+    fn manager(text: &str) -> Option<Filter> {
+        let text = text.to_ascii_lowercase();
+        let (user, manager) = text.split_once(" and ")?;
+        let (attribute, _) = equality(manager)?;
+        let is_manager = matches!(attribute.rsplit(':').next(), Some("manager" | "manager.value"));
+        Filter::comparison(user).filter(|_| is_manager).map(|_| Filter::Manager)
     }
 }
 
-/// Parses `ATTRIBUTE eq "VALUE"`, where the value is a JSON string. The attribute is returned in lower case.
+/// Parses `ATTRIBUTE eq "VALUE"`, where the value is a JSON string, or one word without quotes as Entra ID may send it. The attribute
+/// is returned in lower case.
 pub(super) fn equality(text: &str) -> Option<(String, String)> {
     let (attribute, rest) = text.trim().split_once(' ')?;
-    let (operator, value) = rest.trim_start().split_once(' ')?;
-    let value: String = serde_json::from_str(value).ok().filter(|_| operator.eq_ignore_ascii_case("eq"))?;
+    let (_, value) = rest.trim_start().split_once(' ').filter(|(operator, _)| operator.eq_ignore_ascii_case("eq"))?;
+    let value = value.trim();
+    let is_word = value != "null" && !value.contains([' ', '"', '(', ')']);
+    let value: String = if is_word { value.to_owned() } else { serde_json::from_str(value).ok()? };
     Some((without_schema(attribute).to_ascii_lowercase(), value.trim().to_owned()))
 }

@@ -44,12 +44,21 @@ pub fn search(base: &str, scim: &Scim, mount: &str, query: &Query) -> Value {
     let Some(filter) = filter else {
         return list(scim.count(mount), *start, scim.listed_from(mount, *start).take(*count).map(to_json).collect());
     };
-    let (Filter::UserName(name) | Filter::ExternalId(name)) = filter;
-    let is_match = |found: &&ScimUser| match filter {
-        Filter::UserName(_) => found.attributes.user_name.to_lowercase() == name.to_lowercase(),
-        Filter::ExternalId(_) => found.attributes.external_id == *name,
+    let is_same = |one: &str, other: &str| one.to_lowercase() == other.to_lowercase();
+    let named = |name: &str| scim.named(mount, name).filter(|found| !found.is_deleted);
+    let found: Vec<&ScimUser> = match filter {
+        Filter::UserName(name) => named(name).filter(|found| is_same(&found.attributes.user_name, name)).collect(),
+        Filter::ExternalId(id) => named(id).filter(|found| found.attributes.external_id == *id).collect(),
+        Filter::Id(id) => {
+            uuid::Uuid::try_parse(id).ok().and_then(|id| scim.user(mount, ScimId(id.into_bytes()))).into_iter().collect()
+        }
+        Filter::Email(address, kind) => {
+            let is_match =
+                |email: &Email| is_same(&email.value, address) && kind.as_deref().is_none_or(|kind| is_same(&email.kind, kind));
+            named(address).filter(|found| found.attributes.emails.iter().any(is_match)).collect()
+        }
+        Filter::Manager => Vec::new(),
     };
-    let found: Vec<&ScimUser> = scim.named(mount, name).filter(|found| !found.is_deleted).filter(is_match).collect();
     list(found.len(), *start, found.into_iter().skip(*start).take(*count).map(to_json).collect())
 }
 

@@ -1,7 +1,7 @@
 //! The dialects of providers, and input that must be refused.
 
 use super::*;
-use node_domain::areas::scim::{AttributeChange, ScimId, ScimUser, UserAttributes};
+use node_domain::areas::scim::{AttributeChange, ScimId, ScimUser, TextField, UserAttributes};
 use node_domain::ids::Stamp;
 use proptest::prelude::*;
 use serde_json::json;
@@ -23,6 +23,7 @@ fn every_dialect_of_a_deactivation_is_one() {
         r#"{"op": "replace", "value": {"active": false}}"#,
         r#"{"op": "Replace", "path": "active", "value": "False"}"#,
         r#"{"op": "Add", "path": "Active", "value": false}"#,
+        r#"{"op": "Replace", "path": "active", "value": "False"}, {"op": "Remove", "path": "manager"}"#,
         r#"{"op": "replace", "value": {"id": "7", "name.middleName": "M", "urn:example:User:team": 7, "active": "false"}}"#,
         r#"{"op": "replace", "path": "urn:ietf:params:scim:schemas:core:2.0:User:active", "value": false}"#,
         r#"{"op": "replace", "value": {"urn:ietf:params:scim:schemas:core:2.0:User": {"active": false}}}"#,
@@ -56,6 +57,46 @@ fn a_deactivation_that_is_misspelled_or_contradictory_is_refused() {
 }
 
 #[test]
+fn a_deactivation_is_found_whatever_else_the_request_contains() {
+    let inactive = AttributeChange::Active(Some(false));
+    for body in [
+        &br#"{"Operations": [{"op": "replace", "path": "active", "value": false}, {"op": "add", "path": "shoe", "value": 1}, 7]}"#[..],
+        br#"{"Operations": {"op": "disable", "value": {"active": "False", "name": 7}}}"#,
+        br#"{"active": false, "ACTIVE": true, "title": 1, "title": 2}"#,
+        br#"{"active": false, "urn:ietf:params:scim:schemas:core:2.0:User:active": true}"#,
+        b"{\"displayName\": \"Ren\xe9\", \"active\": false}",
+    ] {
+        assert_eq!(find_notice(body), Notice::Deactivation(vec![inactive.clone()]), "{}", String::from_utf8_lossy(body));
+    }
+    let new_id = AttributeChange::Text(TextField::ExternalId, "B".into());
+    assert_eq!(
+        find_notice(br#"{"externalId": "B", "emails": 7, "active": false}"#),
+        Notice::Deactivation(vec![new_id, inactive])
+    );
+}
+
+#[test]
+fn an_invalid_request_is_unclear_only_if_it_may_be_a_deactivation() {
+    for (body, notice) in [
+        (r#"{"active": fal"#, Notice::Unclear),
+        (r#"{"active": "no"}"#, Notice::Unclear),
+        (r#"{"Operations": [{"op": "replace", "path": "enabled", "value": false}]}"#, Notice::Unclear),
+        (r#"{"Operations": [{"op": "replace", "path": "active"}]}"#, Notice::Unclear),
+        (r#"{"Operations": [{"op": "replace", "path": "shoe", "value": 1}]}"#, Notice::Absent),
+        (r#"{"active": true, "shoe": 1}"#, Notice::Absent),
+    ] {
+        assert_eq!(find_notice(body.as_bytes()), notice, "{body}");
+    }
+}
+
+#[test]
+fn an_outage_gets_the_status_that_providers_repeat() {
+    use axum::response::IntoResponse;
+    let response = ScimError::from(node_core::status::Refused::unavailable("no quorum")).into_response();
+    assert!(response.status().as_u16() == 429 && response.headers().contains_key("retry-after"));
+}
+
+#[test]
 fn entra_changes_an_address_by_its_type() {
     let set = |value: &str| format!(r#"{{"op": "Replace", "path": "emails[type eq \"work\"].value", "value": "{value}"}}"#);
     let emails = applied(&patch(&[set("old@example.org"), set("New@example.org")].join(",")).unwrap()).emails;
@@ -66,7 +107,14 @@ fn entra_changes_an_address_by_its_type() {
 fn a_filter_is_one_comparison_and_never_ignored() {
     let filter = |text: &str| Query::from_url(&format!("aadOptscim062020&filter={text}")).map(|query| query.filter);
     assert_eq!(filter("USERNAME+Eq+%22a%5C%22+b%22"), Ok(Some(Filter::UserName("a\" b".into()))));
-    for text in ["", "userName+co+\"a\"", "userName+eq+a", "userName+eq+\"a\"+or+userName+eq+\"b\"", "title+eq+\"a\""] {
+    for (text, parsed) in [
+        ("externalId+eq+jyoung", Filter::ExternalId("jyoung".into())),
+        (r#"emails[type+eq+"work"].value+eq+"A@example.org""#, Filter::Email("A@example.org".into(), Some("work".into()))),
+        (r#"id+eq+"7"+and+manager+eq+"8""#, Filter::Manager),
+    ] {
+        assert_eq!(filter(text), Ok(Some(parsed)), "{text}");
+    }
+    for text in ["", "userName+co+\"a\"", "userName+eq+a+b", "userName+eq+\"a\"+or+userName+eq+\"b\"", "title+eq+\"a\""] {
         assert_eq!(filter(text).map_err(|error| error.kind), Err(Some("invalidFilter")), "{text}");
     }
 }

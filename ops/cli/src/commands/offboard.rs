@@ -281,6 +281,8 @@ impl Offboard {
     fn rotation_blocker(&self, inventory: &v1::OffboardingInventory) -> Option<String> {
         let open =
             inventory.items.iter().filter(|item| item.active && item.kind().is_some_and(|kind| GIVES_ACCESS.contains(&kind)));
+        // An orphan token without actions is an identity provider's SCIM token, which reads no value.
+        let open = open.filter(|item| item.kind() != Some(v1::OffboardingKind::OrphanToken) || !item.actions.is_empty());
         let mut open: Vec<&str> = open.filter(|item| !matches_any(item, &self.except)).map(|item| item.id.as_str()).collect();
         open.extend((inventory.omitted > 0).then_some("items that are not listed"));
         let advice = "revoke, pause, transfer or sign off those first, or name them with --exclude";

@@ -97,6 +97,9 @@ async fn status(session: &Session) -> Result<(), Failure> {
 fn write_mount(out: &mut dyn Write, session: &Session, mount: &v1::ScimMount) -> io::Result<()> {
     let token = match mount.token_accessor.as_str() {
         "" => format!("expired or revoked; run `holdfast scim enable {}`", mount.mount),
+        accessor if mount.token_creator_has_left => {
+            format!("{accessor}; its creator has left, so it reactivates nobody: run `holdfast scim enable {}`", mount.mount)
+        }
         accessor => format!("{accessor}, expires: {}", expiry(mount)),
     };
     let last_write = if mount.last_write_at_ms == 0 { "never".to_owned() } else { time::local(mount.last_write_at_ms) };
@@ -140,6 +143,7 @@ fn to_json(session: &Session, mount: &v1::ScimMount) -> Value {
         "url": url(session, mount),
         "accessor": (!mount.token_accessor.is_empty()).then_some(&mount.token_accessor),
         "expires_at": time::utc(mount.token_expires_at_ms),
+        "creator_has_left": mount.token_creator_has_left,
         "user_count": mount.user_count,
         "last_write_at": time::utc(mount.last_write_at_ms),
         "leavers": leavers.collect::<Vec<_>>(),

@@ -41,6 +41,23 @@ pub enum UserWrite {
     Delete,
 }
 
+impl UserWrite {
+    /// The changes of attributes that it asks for.
+    #[must_use]
+    pub fn changes(&self) -> &[AttributeChange] {
+        match self {
+            UserWrite::Create(changes) | UserWrite::Update(changes) => changes,
+            UserWrite::Delete => &[],
+        }
+    }
+
+    /// Whether it reports that the user has left.
+    #[must_use]
+    pub fn is_deactivation(&self) -> bool {
+        *self == UserWrite::Delete || AttributeChange::last_active(self.changes()) == Some(false)
+    }
+}
+
 impl Described for ScimCommand {
     fn describe(&self) -> (Operation, String, String) {
         let (operation, mount) = match self {

@@ -24,6 +24,8 @@ pub struct ScimConnection {
 pub enum ScimRow {
     Connection(ScimConnection),
     User(Arc<ScimUser>),
+    /// The tokens of a mount that were replaced since its provider last wrote a user, oldest first. It may still send one of them.
+    ReplacedTokens(String, Vec<Accessor>),
 }
 
 /// An event of SCIM. `subject` is the path `scim/MOUNT`. New kinds are added at the end.
@@ -58,6 +60,16 @@ pub enum ScimEvent {
         subject: String,
         user_name: String,
     },
+    Refused {
+        subject: String,
+    },
+    Unmatched {
+        subject: String,
+        user_name: String,
+    },
+    TokenLost {
+        subject: String,
+    },
 }
 
 impl Recorded for ScimEvent {
@@ -68,6 +80,9 @@ impl Recorded for ScimEvent {
             ScimEvent::UserPut { .. } | ScimEvent::UserForgotten { .. } => Operation::ScimWrite,
             ScimEvent::Noticed { .. } => Operation::ScimNotice,
             ScimEvent::Ambiguous { .. } => Operation::ScimAmbiguous,
+            ScimEvent::Refused { .. } => Operation::ScimRefused,
+            ScimEvent::Unmatched { .. } => Operation::ScimUnmatched,
+            ScimEvent::TokenLost { .. } => Operation::ScimTokenLost,
         }
     }
 
@@ -77,7 +92,10 @@ impl Recorded for ScimEvent {
             | ScimEvent::Disabled { subject, .. }
             | ScimEvent::UserPut { subject, .. }
             | ScimEvent::UserForgotten { subject, .. }
-            | ScimEvent::Ambiguous { subject, .. } => AuditTarget::system(subject),
+            | ScimEvent::Ambiguous { subject, .. }
+            | ScimEvent::Refused { subject }
+            | ScimEvent::Unmatched { subject, .. }
+            | ScimEvent::TokenLost { subject } => AuditTarget::system(subject),
             ScimEvent::Noticed { login, had_ended } => {
                 AuditTarget { version: u64::from(*had_ended), ..AuditTarget::system(login.as_str()) }
             }
@@ -85,11 +103,11 @@ impl Recorded for ScimEvent {
     }
 
     fn is_change(&self) -> bool {
-        !matches!(self, ScimEvent::Noticed { .. } | ScimEvent::Ambiguous { .. })
+        matches!(self, ScimEvent::UserForgotten { .. }) || !self.is_side_effect()
     }
 
     fn is_side_effect(&self) -> bool {
-        matches!(self, ScimEvent::UserForgotten { .. } | ScimEvent::Noticed { .. } | ScimEvent::Ambiguous { .. })
+        !matches!(self, ScimEvent::Enabled { .. } | ScimEvent::Disabled { .. } | ScimEvent::UserPut { .. })
     }
 
     fn varying_bytes(&self) -> usize {
@@ -99,7 +117,7 @@ impl Recorded for ScimEvent {
                 let texts = user.attributes.texts().chain(&user.former_names);
                 texts.map(|text| text.len() + 4).sum::<usize>() + (logins + 4) * limits::NAME_BYTES_MAX
             }
-            ScimEvent::Ambiguous { user_name, .. } => user_name.len(),
+            ScimEvent::Ambiguous { user_name, .. } | ScimEvent::Unmatched { user_name, .. } => user_name.len(),
             _ => 0,
         }
     }

@@ -4,7 +4,9 @@ use super::{LoginKeys, MatchKind, ScimCommand, ScimConnection, ScimEvent, ScimId
 use crate::areas::Area;
 use crate::areas::credentials::NoRequest;
 use crate::areas::entities::EntityId;
-use crate::ids::{EnvironmentName, Stamp};
+use crate::ids::{Accessor, EnvironmentName, Stamp};
+use crate::limits;
+use crate::operation::SAFE_DEFAULTS_LEVEL;
 use crate::record::{Digest, RecordContext, Table};
 use crate::schemas;
 use crate::token::Token;
@@ -16,6 +18,7 @@ use std::sync::Arc;
 pub struct Scim {
     connections: Table<ConnectionRows>,
     users: Table<UserRows>,
+    replaced_tokens: Table<ReplacedTokenRows>,
     /// Invariant: the mount, each of [`ScimUser::names`] and the id of every user.
     names: OrdSet<(String, String, ScimId)>,
     /// The users that are not deleted, by mount and oldest first. SCIM pages by position, which a vector finds without a scan.
@@ -28,6 +31,7 @@ schemas! {
     kind = Scim::ROWS;
     ConnectionRows = |_: &String, connection: &ScimConnection| ScimRow::Connection(connection.clone());
     UserRows = |_: &ScimId, user: &Arc<ScimUser>| ScimRow::User(user.clone());
+    ReplacedTokenRows = |mount: &String, tokens: &Vec<Accessor>| ScimRow::ReplacedTokens(mount.clone(), tokens.clone());
 }
 
 impl Scim {
@@ -46,6 +50,18 @@ impl Scim {
     #[must_use]
     pub fn owns(&self, token: &Token) -> bool {
         self.connections().any(|connection| connection.token == token.accessor)
+    }
+
+    /// The mount whose provider was given this token, even if it has expired, or was revoked or replaced.
+    pub(crate) fn mount_of_token(&self, accessor: Accessor) -> Option<&str> {
+        let was_replaced = |mount: &str| self.replaced_tokens.get(mount).is_some_and(|tokens| tokens.contains(&accessor));
+        let connection = self.connections().find(|connection| connection.token == accessor || was_replaced(&connection.mount));
+        connection.map(|connection| connection.mount.as_str())
+    }
+
+    /// Whether the user with this id was deleted.
+    pub(crate) fn has_deleted(&self, id: ScimId) -> bool {
+        self.users.get(&id).is_some_and(|user| user.is_deleted)
     }
 
     /// The users of all mounts, including deleted ones.
@@ -99,6 +115,14 @@ impl Scim {
         self.blocks.range(key(0)..=key(u8::MAX)).next().is_some()
     }
 
+    fn remember_replaced(&mut self, old: ScimConnection, digest: &mut Digest) {
+        let mut tokens = self.replaced_tokens.get(&old.mount).cloned().unwrap_or_default();
+        // The oldest is the one that the provider is known to have.
+        tokens.truncate(limits::SCIM_REPLACED_TOKENS_MAX - 1);
+        tokens.push(old.token);
+        self.replaced_tokens.put(old.mount, tokens, digest);
+    }
+
     fn index(&mut self, user: &ScimUser) {
         self.blocks.extend(blocks_of(user));
         self.names.extend(user.names().map(|name| (user.mount.clone(), name, user.id)));
@@ -140,26 +164,40 @@ impl Area for Scim {
 
     const ROWS: u8 = 250;
 
-    fn fold(&mut self, event: &ScimEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &ScimEvent, ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         match event {
             ScimEvent::Enabled { connection, .. } => {
-                drop(self.connections.put(connection.mount.clone(), connection.clone(), digest))
+                let old = self.connections.put(connection.mount.clone(), connection.clone(), digest);
+                if let Some(old) = old.filter(|_| ctx.level >= SAFE_DEFAULTS_LEVEL) {
+                    self.remember_replaced(old, digest);
+                }
             }
-            ScimEvent::Disabled { mount, .. } => drop(self.connections.remove(mount, digest)),
-            ScimEvent::UserPut { user, .. } => {
+            ScimEvent::Disabled { mount, .. } => {
+                self.connections.remove(mount, digest);
+                self.replaced_tokens.remove(mount, digest);
+            }
+            ScimEvent::UserPut { subject, user } => {
+                if ctx.actor.is_some_and(|actor| actor.as_str() == subject.as_str()) {
+                    self.replaced_tokens.remove(&user.mount, digest);
+                }
                 self.remove(user.id, Some(user), digest);
                 self.index(user);
                 self.users.put(user.id, user.clone(), digest);
             }
             ScimEvent::UserForgotten { id, .. } => self.remove(*id, None, digest),
-            ScimEvent::Noticed { .. } | ScimEvent::Ambiguous { .. } => {}
+            ScimEvent::Noticed { .. }
+            | ScimEvent::Ambiguous { .. }
+            | ScimEvent::Refused { .. }
+            | ScimEvent::Unmatched { .. }
+            | ScimEvent::TokenLost { .. } => {}
         }
         Ok(())
     }
 
     fn rows(&self) -> impl Iterator<Item = ScimRow> + '_ {
         let connections = self.connections.values().cloned().map(ScimRow::Connection);
-        connections.chain(self.users.values().cloned().map(ScimRow::User))
+        let replaced = self.replaced_tokens.iter().map(|(mount, tokens)| ScimRow::ReplacedTokens(mount.clone(), tokens.clone()));
+        connections.chain(self.users.values().cloned().map(ScimRow::User)).chain(replaced)
     }
 
     fn load_row(&mut self, row: ScimRow) {
@@ -169,13 +207,14 @@ impl Area for Scim {
                 self.index(&user);
                 self.users.load(user.id, user);
             }
+            ScimRow::ReplacedTokens(mount, tokens) => self.replaced_tokens.load(mount, tokens),
         }
     }
 
     fn new_names<'a>(&self, event: &'a ScimEvent) -> Vec<&'a str> {
         match event {
             ScimEvent::UserPut { user, .. } => user.attributes.texts().map(String::as_str).collect(),
-            ScimEvent::Ambiguous { user_name, .. } => vec![user_name],
+            ScimEvent::Ambiguous { user_name, .. } | ScimEvent::Unmatched { user_name, .. } => vec![user_name],
             _ => Vec::new(),
         }
     }

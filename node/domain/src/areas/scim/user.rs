@@ -17,7 +17,7 @@ pub struct ScimUser {
     pub id: ScimId,
     /// What the provider has sent.
     pub attributes: UserAttributes,
-    /// Earlier names, addresses and external ids, in lower case, oldest first. A login keeps its old address until its next use,
+    /// Earlier names, addresses and external ids, oldest first. A login keeps its old address until its next use,
     /// and Entra ID renames the users that it deletes.
     pub former_names: Vec<String>,
     /// When it was created.
@@ -106,9 +106,27 @@ pub struct LoginKeys<'a> {
 #[allow(missing_docs)]
 pub enum MatchKind {
     ExternalId,
+    /// A former name is the login's subject or alias name, and no active user has it now. That depends on the other users, so
+    /// [`ScimUser::match_kind`] never returns it.
+    FormerId,
     UserName,
     Email,
     FormerName,
+}
+
+impl MatchKind {
+    /// Whether the user still has the attribute, and the login is not known to be a former holder's.
+    pub(crate) fn is_present(self) -> bool {
+        !matches!(self, MatchKind::FormerId | MatchKind::FormerName)
+    }
+}
+
+impl AttributeChange {
+    /// The last value that these changes assign to `active`.
+    #[must_use]
+    pub fn last_active(changes: &[AttributeChange]) -> Option<bool> {
+        changes.iter().rev().find_map(|change| if let AttributeChange::Active(active) = change { *active } else { None })
+    }
 }
 
 impl UserAttributes {

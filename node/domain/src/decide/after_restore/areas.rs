@@ -300,6 +300,11 @@ fn assess_scim(event: &ScimEvent) -> AfterRestore<ScimEvent> {
         E::UserPut { user, .. } if user.deactivation.is_some() => reapply(event),
         E::Enabled { .. } => Review,
         E::UserPut { .. } => Lost,
-        E::UserForgotten { .. } | E::Noticed { .. } | E::Ambiguous { .. } => Ignore,
+        E::UserForgotten { .. }
+        | E::Noticed { .. }
+        | E::Ambiguous { .. }
+        | E::Refused { .. }
+        | E::Unmatched { .. }
+        | E::TokenLost { .. } => Ignore,
     }
 }

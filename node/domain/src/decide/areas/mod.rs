@@ -30,6 +30,7 @@ mod transit;
 
 pub(super) use entities::{AuthenticatedUser, disable_entities};
 pub use proxies::ProxyCall;
+pub(crate) use scim::refused_notice_records;
 pub(super) use scim::with_revocation_alerts;
 pub(super) use ssh::redeem_otp;
 

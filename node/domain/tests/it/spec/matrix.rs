@@ -223,6 +223,8 @@ const READABLE_WITH_AUDIT: &[Operation] = &[
     Operation::RoleList,
     Operation::AlertList,
     Operation::PolicyGrantList,
+    Operation::OffboardRead,
+    Operation::ScimStatus,
 ];
 
 /// Whether it depends on who the caller is, and on no capability.

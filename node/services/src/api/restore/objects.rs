@@ -138,7 +138,7 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         | AreaRow::Credentials(_)
         | AreaRow::Lifecycle(LifecycleRow::Reached(..))
         | AreaRow::People(_)
-        | AreaRow::Scim(ScimRow::User(_))
+        | AreaRow::Scim(ScimRow::User(_) | ScimRow::ReplacedTokens(..))
         | AreaRow::Exposures(_)
         | AreaRow::Stores(StoresRow::Copy(..) | StoresRow::ScanGaps(..) | StoresRow::BackupValueRejected(..))
         | AreaRow::Pipelines(PipelinesRow::Run(_))

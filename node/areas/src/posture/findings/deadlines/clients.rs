@@ -48,6 +48,9 @@ pub(super) fn scim_tokens(viewer: &Viewer) -> Vec<Finding> {
         let Some(token) = state.scim_token(connection).filter(|token| token.is_valid_at(viewer.now)) else {
             return Some(found("the SCIM token has expired or was revoked, so leavers keep their access".to_owned()));
         };
+        if state.has_creator_left(token) {
+            return Some(found("the creator of the SCIM token has left, so it no longer reactivates anyone".to_owned()));
+        }
         let deadline = Deadline::by_log(token.created, token.expires?, viewer.now);
         deadline.is_near().then(|| found(format!("the SCIM token {}", deadline.describe())).due(deadline.date()))
     };

@@ -24,10 +24,15 @@ type Events = Result<Vec<Event>, Rejection>;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &OffboardingCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    ctx.permit_system(Capability::Identities, &subject)?;
     let mut events = match command {
-        OffboardingCommand::Read { .. } => Vec::new(),
-        OffboardingCommand::Apply { name, item, action } => apply(ctx, name, item, action)?,
+        OffboardingCommand::Read { .. } => {
+            ctx.permit_system_read(Capability::Identities, &subject)?;
+            Vec::new()
+        }
+        OffboardingCommand::Apply { name, item, action } => {
+            ctx.permit_system(Capability::Identities, &subject)?;
+            apply(ctx, name, item, action)?
+        }
     };
     events.insert(0, Event::Observed { operation, environment: None, subject });
     Ok((events, CommandReply::Done))
@@ -108,6 +113,10 @@ fn revoke(ctx: &RequestContext<'_>, person: &Leaver, item: &Item) -> Events {
         return Err(Rejection::invalid(format!(
             "your token would be revoked with those of {name}: use another administrator's login"
         )));
+    }
+    if ctx.state.scim_mount_of(item).is_some() {
+        let remedy = ctx.state.item_remedy(item);
+        return Err(Rejection::invalid(format!("without its SCIM token, the provider could not report leavers: {remedy}")));
     }
     let name = &item.id.name;
     let identity = |command| ctx.decide_identity(command).map(|(events, _)| events);

@@ -1,10 +1,15 @@
-//! Who may use SCIM, and the provider's token. `users` stores what the provider sends, and `access` ends and restores access.
+//! Who may use SCIM, and the provider's token. `users` stores what the provider sends, `access` ends access, and
+//! `reactivation` restores it.
 
 mod access;
+mod drafts;
+mod lost_notices;
+mod reactivation;
 mod revocations;
 mod users;
 
 pub(super) use access::check_first_login;
+pub(crate) use lost_notices::refused_notice_records;
 pub(in crate::decide) use revocations::with_revocation_alerts;
 
 use crate::areas::credentials::NoRequest;
@@ -55,7 +60,11 @@ pub(super) fn permit(ctx: &RequestContext<'_>, command: &ScimCommand) -> Result<
     {
         return Ok(());
     }
-    ctx.permit_system(Capability::Identities, &command.describe().2)?;
+    let subject = command.describe().2;
+    if *command == ScimCommand::Status {
+        return ctx.permit_system_read(Capability::Identities, &subject);
+    }
+    ctx.permit_system(Capability::Identities, &subject)?;
     if matches!(command, ScimCommand::Enable { .. } | ScimCommand::Write { .. }) {
         ctx.permit_system(Capability::Identities, ENTITIES_FOLDER)?;
     }

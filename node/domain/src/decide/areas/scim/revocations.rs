@@ -1,5 +1,6 @@
 //! Reports the revocation of a provider's token. The provider is then refused, and leavers keep their access unnoticed.
 
+use super::lost_notices::record;
 use crate::areas::AreaEvent;
 use crate::areas::offboarding::OffboardingEvent;
 use crate::areas::scim::ScimEvent;
@@ -10,7 +11,7 @@ use crate::identity::IdentityEvent;
 use crate::state::State;
 use crate::token::Token;
 
-/// Adds an alert for each provider whose token a decision revokes, unless it also disables SCIM or replaces the token.
+/// Adds a record and an alert for each provider whose token a decision revokes, unless it also disables SCIM or replaces the token.
 pub(in crate::decide) fn with_revocation_alerts(
     state: &State,
     decision: (Vec<Event>, CommandReply),
@@ -24,6 +25,7 @@ pub(in crate::decide) fn with_revocation_alerts(
                 "The SCIM token of the mount {mount} was revoked, so its identity provider cannot report who has left. Run \
                  `holdfast scim enable {mount}`, and enter the new token at the provider."
             );
+            events.extend(record(state, ScimEvent::TokenLost { subject: token.principal.to_string() }));
             events.extend(alert(state, AlertKind::Offboarding, Severity::Critical, token.principal.as_str(), text));
         }
     }

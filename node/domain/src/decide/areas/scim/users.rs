@@ -1,115 +1,102 @@
 //! Stores a provider's users. `POST`, `PUT`, `PATCH` and `DELETE` all end in `write`, so that none of them leaves a session behind.
 
-use super::{access, to_event};
-use crate::areas::scim::{AttributeChange, Scim, ScimEvent, ScimId, ScimUser, UserAttributes, UserWrite, scim_path};
+use super::drafts::{self, Draft};
+use super::{access, reactivation, to_event};
+use crate::areas::scim::{Deactivation, MatchKind, ScimEvent, ScimId, ScimUser, UserAttributes, UserWrite, scim_path};
 use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::limits;
 use crate::rejection::Rejection;
+use crate::state::State;
 use std::sync::Arc;
 
 pub(super) fn write(ctx: &RequestContext<'_>, mount: &str, id: ScimId, write: &UserWrite) -> DecideResult {
-    let scim = &ctx.state.areas.scim;
-    let now = ctx.context.stamp;
-    let stored = || scim.user(mount, id).ok_or_else(|| Rejection::not_found("SCIM user", "with this id"));
-    let (mut user, replaced) = match write {
-        UserWrite::Create(changes) => create(ctx, mount, id, changes)?,
-        UserWrite::Update(changes) => (update(stored()?, changes)?, None),
-        UserWrite::Delete => (ScimUser { is_deleted: true, ..stored()?.clone() }, None),
-    };
-    user.modified = now;
-    check_unique(scim, &user)?;
-    // An unassigned `active` changes nothing: only an explicit `true` may restore access.
-    let effects = match user.attributes.active {
-        Some(true) if !user.is_deleted => access::reactivate(ctx.state, &mut user),
-        None if !user.is_deleted => Vec::new(),
-        _ => match access::deactivate(ctx, &mut user)? {
-            access::Outcome::Applied(events) => events,
-            access::Outcome::Ambiguous(events) => return Ok((events, CommandReply::AMBIGUOUS)),
-        },
-    };
-    let put = to_event(ScimEvent::UserPut { subject: scim_path(mount), user: Arc::new(user) });
-    Ok((std::iter::once(put).chain(replaced).chain(effects).collect(), CommandReply::Done))
-}
-
-/// Returns the new user, and the event that removes a deleted one. The same external id is the same person, who has returned.
-fn create(
-    ctx: &RequestContext<'_>,
-    mount: &str,
-    id: ScimId,
-    changes: &[AttributeChange],
-) -> Result<(ScimUser, Option<Event>), Rejection> {
-    let scim = &ctx.state.areas.scim;
-    let attributes = changed(UserAttributes { active: Some(true), ..UserAttributes::default() }, changes)?;
-    let external_id = &attributes.external_id;
-    let earlier = scim.named(mount, external_id).find(|other| other.is_deleted && other.attributes.external_id == *external_id);
-    let mut replaced = earlier;
-    if earlier.is_none() && scim.users().len() >= limits::SCIM_USERS_MAX {
-        let oldest = scim.users().filter(|other| other.is_deleted).min_by_key(|other| other.modified);
-        let limit = || Rejection::Limit(format!("the limit of {} SCIM users is reached: delete some", limits::SCIM_USERS_MAX));
-        replaced = Some(oldest.ok_or_else(limit)?);
-    }
-    let user = ScimUser {
-        mount: mount.to_owned(),
-        id,
-        attributes,
-        former_names: Vec::new(),
-        created: ctx.context.stamp,
-        modified: ctx.context.stamp,
-        is_deleted: false,
-        deactivation: earlier.and_then(|earlier| earlier.deactivation.clone()),
-    };
+    let state = ctx.state;
+    let Draft { mut user, previous, forgotten } = drafts::draft(ctx, mount, id, write)?;
+    user.modified = ctx.context.stamp;
     let forget =
         |old: &ScimUser| ScimEvent::UserForgotten { subject: scim_path(&old.mount), mount: old.mount.clone(), id: old.id };
-    Ok((user, replaced.map(forget).map(to_event)))
-}
-
-fn update(stored: &ScimUser, changes: &[AttributeChange]) -> Result<ScimUser, Rejection> {
-    let attributes = changed(stored.attributes.clone(), changes)?;
-    let current: Vec<String> = attributes.keys().map(|key| key.to_lowercase()).collect();
-    let mut former_names = Vec::new();
-    for name in stored.former_names.iter().chain(stored.attributes.keys()).map(|name| name.to_lowercase()) {
-        if !current.contains(&name) && !former_names.contains(&name) {
-            former_names.push(name);
-        }
-    }
-    former_names.drain(..former_names.len().saturating_sub(limits::SCIM_FORMER_NAMES_MAX));
-    Ok(ScimUser { attributes, former_names, ..stored.clone() })
-}
-
-/// The messages quote no value, because a provider's mapping can put a password into any attribute.
-fn changed(mut attributes: UserAttributes, changes: &[AttributeChange]) -> Result<UserAttributes, Rejection> {
-    if changes.len() > limits::SCIM_CHANGES_MAX {
-        return Err(Rejection::invalid(format!("a request can change at most {} attributes", limits::SCIM_CHANGES_MAX)));
-    }
-    changes.iter().for_each(|change| attributes.apply(change));
-    attributes.emails.retain(|email| !email.value.is_empty());
-    let problem = if attributes.user_name.trim().is_empty() {
-        "userName is required".to_owned()
-    } else if attributes.emails.len() > limits::SCIM_EMAILS_MAX {
-        format!("a user can have at most {} email addresses", limits::SCIM_EMAILS_MAX)
-    } else if attributes.texts().any(|text| text.len() > limits::SCIM_TEXT_BYTES_MAX) {
-        format!("the value of an attribute can be at most {} bytes", limits::SCIM_TEXT_BYTES_MAX)
-    } else if attributes.texts().any(|text| text.contains(char::is_control)) {
-        "the value of an attribute cannot contain control characters".to_owned()
+    let mut events: Vec<Event> = forgotten.map(forget).map(to_event).into_iter().collect();
+    let is_deactivation = write.is_deactivation() || user.attributes.active == Some(false);
+    if is_deactivation {
+        let was_active = previous.is_some_and(|previous| previous.deactivation.is_none());
+        events.extend(access::deactivate(ctx, &mut user, was_active)?);
+        // The logins of all these names have just ended.
+        let surplus = user.former_names.len().saturating_sub(limits::SCIM_FORMER_NAMES_MAX);
+        user.former_names.drain(..surplus);
     } else {
-        return Ok(attributes);
-    };
-    Err(Rejection::invalid(problem))
+        check_token_is_trusted(ctx, &user, previous)?;
+        forget_unused_names(state, &mut user)?;
+    }
+    if let Some(previous) = previous.filter(|previous| is_taken_over(previous, &user)) {
+        reactivation::keep_former_holders_out(state, &mut user);
+        events.extend(former_holder(ctx, previous).map(put));
+    }
+    // An unassigned `active` changes nothing: only an explicit `true` may restore access.
+    if !is_deactivation && user.attributes.active == Some(true) {
+        events.extend(reactivation::reactivate(state, &mut user));
+    }
+    Ok((std::iter::once(put(user)).chain(events).collect(), CommandReply::Done))
 }
 
-/// Refuses a repeated creation, which would otherwise leave two users for one person.
-fn check_unique(scim: &Scim, user: &ScimUser) -> Result<(), Rejection> {
-    let UserAttributes { user_name, external_id, .. } = &user.attributes;
-    let others = |name: &str| scim.named(&user.mount, name).filter(|other| other.id != user.id && !other.is_deleted);
-    let attribute = if user.is_deleted {
+/// A leaver who has seen the provider's token must not use it to admit anyone, or to shield a login from its user's deactivation.
+fn check_token_is_trusted(ctx: &RequestContext<'_>, user: &ScimUser, previous: Option<&ScimUser>) -> Result<(), Rejection> {
+    let state = ctx.state;
+    if !state.areas.scim.owns(ctx.token) || !state.has_creator_left(ctx.token) {
         return Ok(());
-    } else if others(user_name).any(|other| other.attributes.user_name.to_lowercase() == user_name.to_lowercase()) {
-        "userName"
-    } else if others(external_id).any(|other| other.attributes.external_id == *external_id) {
-        "externalId"
+    }
+    let has_new_names = previous.is_none_or(|previous| !previous.attributes.keys().eq(user.attributes.keys()));
+    let action = if user.deactivation.is_some() {
+        "reactivate a user, or change an inactive one"
+    } else if has_new_names && state.people_matching(user, true).iter().any(|found| found.is_shared) {
+        "give a user the login of another"
     } else {
         return Ok(());
     };
-    Err(Rejection::Exists { what: "a SCIM user with this".into(), name: attribute.into() })
+    Err(Rejection::invalid(format!(
+        "the creator of this SCIM token has left, so it cannot {action}: replace it with `holdfast scim enable {}`",
+        user.mount
+    )))
+}
+
+/// Keeps the former names within their limit. A name is never dropped while a deactivation needs it to find a login.
+fn forget_unused_names(state: &State, user: &mut ScimUser) -> Result<(), Rejection> {
+    while user.former_names.len() > limits::SCIM_FORMER_NAMES_MAX {
+        let is_unused = |name: &String| {
+            let alone = ScimUser { attributes: UserAttributes::default(), former_names: vec![name.clone()], ..user.clone() };
+            let matches = state.people_matching(&alone, true);
+            !matches.iter().flat_map(|found| &found.person.principals).any(|login| state.can_log_in(login))
+        };
+        let Some(oldest) = user.former_names.iter().position(is_unused) else {
+            let max = limits::SCIM_FORMER_NAMES_MAX;
+            return Err(Rejection::Limit(format!("this user has stood for {max} enabled logins: offboard some of them")));
+        };
+        user.former_names.remove(oldest);
+    }
+    Ok(())
+}
+
+/// Whether a deactivated user has got another external id, which makes it another person.
+fn is_taken_over(previous: &ScimUser, user: &ScimUser) -> bool {
+    let old_id = &previous.attributes.external_id;
+    user.deactivation.is_some() && !old_id.is_empty() && *old_id != user.attributes.external_id
+}
+
+/// A deleted user that refuses the first login of the former holder. One who has logged in is blocked by their entity instead.
+fn former_holder(ctx: &RequestContext<'_>, previous: &ScimUser) -> Option<ScimUser> {
+    let scim = &ctx.state.areas.scim;
+    let old_id = &previous.attributes.external_id;
+    let is_blocked = ctx.state.people_matching(previous, true).iter().any(|found| found.kind == MatchKind::ExternalId)
+        || scim.named(&previous.mount, old_id).any(|other| other.is_deleted && other.attributes.external_id == *old_id);
+    let at = previous.deactivation.as_ref().map_or(ctx.context.stamp, |left| left.at);
+    (!is_blocked && scim.users().len() < limits::SCIM_USERS_MAX).then(|| ScimUser {
+        id: drafts::derived_id(ctx, previous.id),
+        is_deleted: true,
+        deactivation: Some(Deactivation { at, logins: Vec::new(), entities: Vec::new() }),
+        ..previous.clone()
+    })
+}
+
+fn put(user: ScimUser) -> Event {
+    to_event(ScimEvent::UserPut { subject: scim_path(&user.mount), user: Arc::new(user) })
 }

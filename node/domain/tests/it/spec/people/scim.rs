@@ -1,5 +1,8 @@
 //! An identity provider reports who has left.
 
+mod lost_notices;
+mod successors;
+
 use super::*;
 use crate::golden::{assert_golden, hex};
 use crate::spec::capacity::{CapacityFixture, item};
@@ -30,7 +33,10 @@ pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Ve
             asked(scim(ScimCommand::Write { mount: "jwt".into(), id: ScimId([1; 16]), write: UserWrite::Create(named("a", "")) }))
         }
         Operation::ScimNotice => Sample::SideEffectOf(Box::new(with_ana()), set_active(1, false)),
-        Operation::ScimAmbiguous => Sample::SideEffectOf(Box::new(with_two_anas()), set_active(1, false)),
+        Operation::ScimAmbiguous => Sample::SideEffectOf(Box::new(with_shared_address()), set_active(1, false)),
+        Operation::ScimRefused => Sample::SideEffectOf(Box::new(with_ana()), set_active(9, false)),
+        Operation::ScimUnmatched => Sample::SideEffectOf(Box::new(provided_as("someone", "")), set_active(1, false)),
+        Operation::ScimTokenLost => Sample::SideEffectOf(Box::new(with_scim()), revoke_token_of_provider()),
         _ => return None,
     };
     Some((sample, Vec::new()))
@@ -45,7 +51,6 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixt
 
 #[test]
 fn every_kind_of_deactivation_disables_the_person_and_revokes_their_tokens() {
-    let inactive = |name, id| [named(name, id), vec![AttributeChange::Active(Some(false))]].concat();
     for (world, request) in [
         (with_ana(), set_active(1, false)),
         (with_ana(), write(1, UserWrite::Delete)),
@@ -65,9 +70,13 @@ fn every_kind_of_deactivation_disables_the_person_and_revokes_their_tokens() {
 fn ordinary_provisioning_changes_no_access_and_raises_no_alert() {
     let world =
         with_ana().when("okta", create(2, "new@example.org", "00unew")).then_records(["scim.write - scim/oidc done"]).world;
-    let world = world.when("okta", set_active(1, true)).then_is_done().when("okta", write(2, UserWrite::Delete)).then_is_done();
-    assert_eq!(alerts(&world), alerts(&with_ana()));
+    let world = world.when("okta", write(3, UserWrite::Create(inactive("left-long-ago", "00uold")))).then_is_done();
     assert_eq!(world.state.logins_without_scim("oidc"), [&principal(BOB)]);
+    let world = world.when("okta", create(4, "bob@example.org", "00ubob")).when("okta", set_active(1, true)).then_is_done();
+    // Every login is covered, so this leaver has never logged in.
+    let world = world.when("okta", write(2, UserWrite::Delete)).then_records(["scim.write - scim/oidc done"]).world;
+    let world = world.when("okta", write(2, UserWrite::Delete)).then_records(["scim.write - scim/oidc refused"]).world;
+    assert_eq!(alerts(&world), alerts(&with_ana()));
     world.when("ana", lookup_self()).then_is_done();
 }
 
@@ -143,16 +152,9 @@ fn an_end_date_takes_over_the_block_of_the_provider_once_it_has_passed() {
 
 #[test]
 fn revoking_the_token_raises_an_alert_unless_scim_is_disabled_or_the_token_replaced() {
-    let mut world = with_ana();
-    world.rule("ivy", None, "identities", "*", false);
-    world.token_for("root", "ivy", vec![policy("of-ivy")], 0);
-    let world = world.when("ivy", enable("oidc", "okta")).then_is_done();
-    let token = item_of(&world, "ivy", ItemKind::OrphanToken);
-    assert!(token.detail.contains("`holdfast scim enable oidc`"), "{}", token.detail);
+    let world = with_ana();
     assert!(world.state.logins_with_scim().into_iter().eq([&principal(ANA)]));
-    let accessor = world.state.areas().scim.connection("oidc").unwrap().token;
-    let by_accessor: Request = Box::new(move |_| Command::RevokeToken { accessor });
-    for request in [revoke("ivy", &token), revoke("scim/oidc", &item_of(&world, "scim/oidc", ItemKind::Tokens)), by_accessor] {
+    for request in [revoke("scim/oidc", &item_of(&world, "scim/oidc", ItemKind::Tokens)), revoke_token_of_provider()] {
         let after = world.clone().and(done(request));
         assert!(alerts(&after).contains(&"offboarding critical scim/oidc ×1".to_owned()), "{:?}", alerts(&after));
         assert!(after.state.logins_with_scim().is_empty());
@@ -183,12 +185,35 @@ fn only_the_same_external_id_brings_a_deleted_person_back() {
 }
 
 #[test]
-fn an_ambiguous_deactivation_changes_nothing_and_raises_an_alert() {
-    let before = with_two_anas();
-    let world = before.clone().when("okta", set_active(1, false)).then_answers(node_domain::CommandReply::AMBIGUOUS).world;
-    assert!(world.state.areas().scim.rows().eq(before.state.areas().scim.rows()));
-    assert!(!is_disabled(&world, ANA) && !is_disabled(&world, BOB));
+fn a_deactivation_ends_every_login_that_is_not_clearly_another_users() {
+    let world = provided_as("someone", "").and(done(write(1, UserWrite::Update(vec![addresses(&["ana", "bob"])]))));
+    let world = world.when("okta", set_active(1, false)).then_is_done();
+    assert!(is_disabled(&world, ANA) && is_disabled(&world, BOB));
+    let world = with_shared_address().when("okta", set_active(1, false)).then_is_done();
+    assert!(is_disabled(&world, ANA));
     assert!(alerts(&world).contains(&"offboarding critical scim/oidc someone ×1".to_owned()), "{:?}", alerts(&world));
+}
+
+#[test]
+fn the_token_of_a_leaver_still_ends_access_but_admits_nobody_until_it_is_replaced() {
+    let mut world = with_ana();
+    world.rule("ivy", None, "identities", "*", false);
+    world.token_for("root", "ivy", vec![policy("of-ivy")], 0);
+    let world = world.when("ivy", enable("oidc", "okta")).then_is_done();
+    let tokens = item_of(&world, "ivy", ItemKind::Tokens);
+    let world = world.and(done(revoke("ivy", &tokens)));
+    let token = item_of(&world, "ivy", ItemKind::OrphanToken);
+    assert!(token.is_active && world.state.item_actions(&token).is_empty());
+    let world = world.when("root", revoke("ivy", &token)).then_fails_with("`holdfast scim enable oidc`");
+    let world = world.when("okta", create(2, "new@example.org", "00unew")).then_is_done();
+    let renamed = world.clone().when("okta", write(1, UserWrite::Update(named("ana@example.org", "7")))).then_is_done();
+    renamed.when("okta", create(3, "shield", "00uana")).then_fails_with("the login of another");
+    let world = world.when("okta", set_active(1, false)).then_is_done();
+    let world = world.when("okta", set_active(1, true)).then_fails_with("the creator of this SCIM token has left");
+    assert!(is_disabled(&world, ANA));
+    let world = world.and(done(enable("oidc", "next"))).when("next", set_active(1, true)).then_is_done();
+    assert!(!is_disabled(&world, ANA));
+    assert!(world.state.items_of_kind(&world.state.leaver(&principal("ivy")), ItemKind::OrphanToken).is_empty());
 }
 
 #[test]
@@ -196,7 +221,7 @@ fn an_address_does_not_disable_a_login_that_is_unverified_or_belongs_to_another_
     let unverified = Attributes { email_verified: Some(false), ..stated("old") };
     let mut world = with_ana().when("nobody", sso_as("eve", "people", unverified)).then_is_done();
     world.establish_all([create(2, "second-account", ""), write(2, UserWrite::Update(vec![addresses(&["ana", "old"])]))]);
-    let world = world.when("okta", set_active(2, false)).then_records(["scim.write - scim/oidc done"]).world;
+    let world = world.when("okta", set_active(2, false)).then_is_done();
     assert!(!is_disabled(&world, ANA) && !is_disabled(&world, "jwt/oidc.people/00ueve"));
 }
 
@@ -260,6 +285,10 @@ fn the_bytes_of_scim_events_and_rows_never_change() {
         ("Ambiguous", event(ScimEvent::Ambiguous { subject: "s".into(), user_name: "a".into() })),
         ("Row/Connection", row(ScimRow::Connection(connection))),
         ("Row/User", row(ScimRow::User(user))),
+        ("Refused", event(ScimEvent::Refused { subject: "s".into() })),
+        ("Unmatched", event(ScimEvent::Unmatched { subject: "s".into(), user_name: "a".into() })),
+        ("TokenLost", event(ScimEvent::TokenLost { subject: "s".into() })),
+        ("Row/ReplacedTokens", row(ScimRow::ReplacedTokens("m".into(), vec![node_domain::ids::Accessor([7; 12])]))),
     ];
     assert_golden("scim", &lines.map(|(name, bytes)| (name.to_owned(), hex(&bytes))));
 }
@@ -278,9 +307,15 @@ fn with_ana() -> World {
     provided_as("ana@example.org", "00uana")
 }
 
-/// User 1 has the addresses of two people.
-fn with_two_anas() -> World {
-    provided_as("someone", "").and(done(write(1, UserWrite::Update(vec![addresses(&["ana", "bob"])]))))
+/// Users 1 and 2 both have Ana's address.
+fn with_shared_address() -> World {
+    let mut world = provided_as("someone", "").and(done(create(2, "another", "")));
+    world.establish_all([1, 2].map(|id| write(id, UserWrite::Update(vec![addresses(&["ana"])]))));
+    world
+}
+
+fn revoke_token_of_provider() -> Request {
+    Box::new(|world| Command::RevokeToken { accessor: world.accessor("okta") })
 }
 
 fn is_disabled(world: &World, login: &str) -> bool {
@@ -330,6 +365,10 @@ fn named(name: &str, external_id: &str) -> Vec<AttributeChange> {
         AttributeChange::Text(TextField::UserName, name.into()),
         AttributeChange::Text(TextField::ExternalId, external_id.into()),
     ]
+}
+
+fn inactive(name: &str, external_id: &str) -> Vec<AttributeChange> {
+    [named(name, external_id), vec![AttributeChange::Active(Some(false))]].concat()
 }
 
 fn addresses(names: &[&str]) -> AttributeChange {
