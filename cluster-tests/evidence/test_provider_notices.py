@@ -3,11 +3,11 @@
 import json
 
 from support import VERIFIERS, Case, until
-from testkit.scim import USER, ScimClient
+from testkit.scim import ScimClient
 
 
 class ProviderNotices(Case):
-    def test_the_time_after_a_notice_is_verified_and_an_ambiguous_notice_is_an_exception(self) -> None:
+    def test_the_time_after_a_notice_is_verified_and_a_refused_notice_is_an_exception(self) -> None:
         self.sh("""set -e; openssl genpkey -algorithm ed25519 | openssl pkey -pubout > provider.pem
             holdfast policy put staff --allow 'development:*:list'; holdfast audit keys --out trusted.keys""")
         keys = {"bound_issuer": "https://idp.example.org", "jwt_validation_pubkeys": [self.read("provider.pem")]}
@@ -31,11 +31,13 @@ class ProviderNotices(Case):
         for verifier in VERIFIERS:
             self.sh(f"! {verifier} --keys trusted.keys --report report > out 2>&1 && grep 'proofs contradict' out")
 
-        accessor = self.http("GET", "/v1/sys/auth")["data"]["jwt/"]["accessor"]
-        for name in ("bob", "cat"):
-            self.http("POST", "/v1/identity/entity-alias", {"name": f"{name}@example.org", "mount_accessor": accessor})
-        both = [{"value": "bob@example.org"}, {"value": "cat@example.org"}]
-        status, _ = provider.call("POST", "/Users", {"schemas": [USER], "userName": "someone", "emails": both, "active": False})
-        assert status >= 400
+        self.sh("""set -e; holdfast policy put audits --allow '*:*:audit'
+            holdfast token create audrey --policy audits --out audrey
+            holdfast --token-file audrey scim status; holdfast --token-file audrey offboard ana -o json | grep entity:ana
+            ! holdfast --token-file audrey offboard ana --revoke --yes""")
+
+        self.cluster.run("scim", "enable", "jwt", "-o", "json")
+        assert provider.call("GET", "/Users")[0] == 401
+        assert "replaced SCIM token" in self.cluster.run("alert", "list", "-o", "json")
         self.sh("holdfast audit report --framework soc2 --out second")
         assert json.loads(self.read("second/report.json"))["questions"]["provider_notices"]["verdict"] == "exception"

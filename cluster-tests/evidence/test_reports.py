@@ -214,6 +214,8 @@ class Verdicts(ReportCase):
         self.assertEqual(questions.pop("privileges")["exceptions"], 2)
         # No folder is protected here. In test_change_approvals.py, it passes and fails.
         self.assertEqual(questions.pop("change_approvals")["verdict"], "not-covered")
+        # No provider reports a leaver here. In test_provider_notices.py, it passes and fails.
+        self.assertEqual(questions.pop("provider_notices")["verdict"], "not-covered")
         self.assertEqual({name: one["note"] for name, one in questions.items() if one["verdict"] != "pass"}, {})
 
         self.people = [self.user(name, "--policy $APP") for name in ("ana", "ben", "cleo")]

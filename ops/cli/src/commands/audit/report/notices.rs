@@ -15,6 +15,7 @@ use super::{
     counts::Counts,
     identities::build_check,
     model::requested_period,
+    stored,
 };
 use crate::{commands::audit::evidence::parse_time_ms, exit::Failure};
 
@@ -23,7 +24,15 @@ pub(super) const CHECK: &str = "provider-notices";
 pub(super) const FIELD: &str = "reported_leavers";
 const NOTICE: &str = "scim.notice";
 const ENDED: &str = "offboard.access-ended";
-const AMBIGUOUS: &str = "scim.ambiguous";
+pub(super) const AMBIGUOUS: &str = "scim.ambiguous";
+pub(super) const REFUSED: &str = "scim.refused";
+/// The records that say that a leaver may be missing from the list, and how the report words their number.
+const GAPS: [(&str, &str); 3] = [
+    ("scim.unmatched", "Notices that matched no login, while some logins had no known owner at the provider"),
+    ("scim.token-lost", "Revocations of a provider's token, after which it could not report leavers"),
+    ("scim.disable", "Times that SCIM was disabled"),
+];
+pub(super) const NO_NOTICE: &str = "No identity provider reported a leaver with a login in this period.";
 /// The time that the assertion in `controls.toml` allows.
 const ALLOWED_MS: u64 = 86_400_000;
 /// Most leavers that are listed. Each needs two proofs.
@@ -71,7 +80,9 @@ pub(super) fn verify(report: &Value, catalog: &Catalog, records: &BTreeMap<u64, 
     }
     let mut expected = json!({ "requested": report["requested"] });
     add_to(&mut expected, catalog, &counts, records);
-    if expected[FIELD] == report[FIELD] && expected["checks"][CHECK] == report["checks"][CHECK] {
+    let claimed = &report["checks"][CHECK];
+    let is_earlier_result = || stored::notices_check(catalog, &rows(report, records), &counts).as_ref() == Some(claimed);
+    if expected[FIELD] == report[FIELD] && (expected["checks"][CHECK] == *claimed || is_earlier_result()) {
         return Ok(());
     }
     Err("its proofs contradict what it says about the leavers whom a provider reported".to_owned())
@@ -102,8 +113,24 @@ fn rows(report: &Value, records: &BTreeMap<u64, Value>) -> Vec<Value> {
     done(NOTICE).filter(|(_, notice)| period.contains(&time_ms(notice))).map(|(seq, notice)| row(*seq, notice)).collect()
 }
 
-/// The result of the check. A leaver passes only with a proven end of their access.
+/// The result of the check. It passes only if it has examined a notice, and none can have missed its leaver.
 fn check(rows: &[Value], counts: &Counts) -> Value {
+    let counted = |operation: &str, text: &str| {
+        Some(counts.done(operation)).filter(|count| *count > 0).map(|count| format!("{text}: {count}."))
+    };
+    let mut failures = late_leavers(rows);
+    let late = failures.len();
+    failures.extend(counted(AMBIGUOUS, "Notices that were ambiguous"));
+    failures.extend(counted(REFUSED, "Requests of a provider that were refused, and may have reported a leaver"));
+    let examined = rows.len() + failures.len() - late;
+    let mut gaps: Vec<String> = GAPS.iter().filter_map(|(operation, text)| counted(operation, text)).collect();
+    gaps.extend(untested(rows, counts));
+    gaps.extend((examined == 0).then(|| NO_NOTICE.to_owned()));
+    check_json(&build_check(CHECK, examined, failures, &gaps))
+}
+
+/// The leavers without a proven end of their access within the allowed time.
+pub(super) fn late_leavers(rows: &[Value]) -> Vec<String> {
     let failure = |row: &Value| {
         let what = match row["kept_access_ms"].as_u64() {
             Some(kept_ms) if kept_ms <= ALLOWED_MS => return None,
@@ -112,16 +139,13 @@ fn check(rows: &[Value], counts: &Counts) -> Value {
         };
         Some(format!("Record {}: {} {what}.", row["notice"], row["login"].as_str().unwrap_or_default()))
     };
-    let mut failures: Vec<String> = rows.iter().filter_map(failure).collect();
-    let ambiguous = counts.done(AMBIGUOUS);
-    failures.extend((ambiguous > 0).then(|| format!("Notices that matched several people, and disabled nobody: {ambiguous}.")));
+    rows.iter().filter_map(failure).collect()
+}
+
+/// The gap of a report that does not list all notices of its period.
+pub(super) fn untested(rows: &[Value], counts: &Counts) -> Option<String> {
     let notices = counts.done(NOTICE);
-    let gap = (notices != rows.len() as u64).then(|| format!("Only {} of {notices} notices were tested.", rows.len()));
-    let mut check = build_check(CHECK, rows.len() + usize::from(ambiguous > 0), failures, gap.as_slice());
-    if check.examined == 0 {
-        "No identity provider reported a leaver with a login in this period.".clone_into(&mut check.caveat);
-    }
-    check_json(&check)
+    (notices != rows.len() as u64).then(|| format!("Only {} of {notices} notices were tested.", rows.len()))
 }
 
 fn next_end(ends: &Ends, login: &str, notice: u64) -> Option<u64> {
@@ -156,5 +180,24 @@ mod tests {
         let failures = ["Record 4: cat kept access for 25 hours.", "Record 5: dan still had access when the report was made."];
         assert_eq!(result["failures"], json!(failures));
         assert_eq!(result["not_covered"], "Only 4 of 5 notices were tested.");
+    }
+
+    #[test]
+    fn a_period_without_a_notice_or_with_a_lost_one_does_not_pass() {
+        let result = |rows: &[Value], operations: &[&str]| {
+            let mut counts = Counts::default();
+            for operation in operations {
+                counts.groups.entry(((*operation).to_owned(), "done".to_owned())).or_default().count = 1;
+            }
+            let result = check(rows, &counts);
+            (result["failed"] == 0, result["not_covered"] == "")
+        };
+        let rows = [json!({ "kept_access_ms": 1 })];
+        assert_eq!(result(&rows, &[NOTICE]), (true, true));
+        assert_eq!(result(&[], &[]), (true, false));
+        assert_eq!(result(&rows, &[NOTICE, REFUSED]), (false, true));
+        for (operation, _) in GAPS {
+            assert_eq!(result(&rows, &[NOTICE, operation]), (true, false), "{operation}");
+        }
     }
 }

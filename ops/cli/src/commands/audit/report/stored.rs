@@ -6,7 +6,9 @@ use serde_json::Value;
 
 use super::{
     catalog::{Catalog, matches_name},
+    cluster_state::check_json,
     counts::Counts,
+    identities::build_check,
     model::FORMAT,
     notices, reviews,
 };
@@ -33,6 +35,23 @@ pub(super) fn adapt_counts(report: &Value, catalog: &Catalog, counts: &mut Count
     });
     counts.groups = renamed.collect();
     FORMAT_2
+}
+
+/// The result of the check `provider-notices` as 0.6.0 computed it, if the controls are from before refused notices were recorded.
+pub(super) fn notices_check(catalog: &Catalog, rows: &[Value], counts: &Counts) -> Option<Value> {
+    let mut named = catalog.questions.values().flat_map(|question| &question.operations);
+    if !catalog.has_check(notices::CHECK) || named.any(|name| name == notices::REFUSED) {
+        return None;
+    }
+    let mut failures = notices::late_leavers(rows);
+    let ambiguous = counts.done(notices::AMBIGUOUS);
+    failures.extend((ambiguous > 0).then(|| format!("Notices that matched several people, and disabled nobody: {ambiguous}.")));
+    let examined = rows.len() + usize::from(ambiguous > 0);
+    let mut check = build_check(notices::CHECK, examined, failures, notices::untested(rows, counts).as_slice());
+    if examined == 0 {
+        notices::NO_NOTICE.clone_into(&mut check.caveat);
+    }
+    Some(check_json(&check))
 }
 
 fn fits_format_2(catalog: &Catalog) -> bool {
