@@ -83,6 +83,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.BeginPipelineRunRequest",
     "holdfast.v1.BeginPipelineRunResponse",
     "holdfast.v1.PutAuditStreamRequest",
+    "holdfast.v1.ConfigureSsoRequest",
     "holdfast.v1.ApplyEditRequest",
     "holdfast.v1.FieldUpdate",
     "holdfast.v1.WebhookSink",

@@ -105,11 +105,13 @@ pub(crate) async fn clients(
     stop: CancellationToken,
 ) -> Result<(), String> {
     let ClientApi { routes, ctx, features, health, health_state, connections_max, seal, vault: vault_config, replica } = api;
-    let local = InProcess::new(routes.clone(), Some(ctx.clone()));
     let members = seal.members.clone();
     let member_tls = tls.clone();
-    let extra_routes = Vault::new(local.clone(), ctx.clone(), seal, vault_config.unauthenticated_shares);
-    let extra_routes = vault::running_routes(extra_routes).merge(features.http_routes());
+    let vault_api =
+        Vault::new(InProcess::new(routes.clone(), Some(ctx.clone())), ctx.clone(), seal, vault_config.unauthenticated_shares);
+    let routes = vault::with_sso(routes, &vault_api);
+    let local = InProcess::new(routes.clone(), Some(ctx.clone()));
+    let extra_routes = vault::running_routes(vault_api).merge(features.http_routes());
     let http_routes = service::running_service(local, health_state, ctx.clone(), extra_routes);
     let (reporter, probes) = tonic_health::server::health_reporter();
     let routes = with_reflection(routes.add_service(probes));

@@ -62,6 +62,7 @@ redacted! {
     ApplyEditRequest shows method;
     FieldUpdate shows field, action;
     PutAuditStreamRequest shows name, kind;
+    ConfigureSsoRequest shows mount;
 }
 
 redacted! {

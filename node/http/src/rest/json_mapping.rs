@@ -7,7 +7,7 @@ pub(super) const VALUE: &str = "holdfast.v1.Value";
 pub(super) const FIELDS: &str = "holdfast.v1.Fields";
 pub(super) const REFUSAL: &str = "holdfast.v1.Refusal";
 /// Single-field messages, which are represented by that field alone.
-pub(super) const WRAPPERS: [&str; 2] = ["holdfast.v1.Tags", "holdfast.v1.Custom"];
+pub(super) const WRAPPERS: [&str; 3] = ["holdfast.v1.Tags", "holdfast.v1.Custom", "holdfast.v1.TextList"];
 /// The JSON key that holds binary data.
 pub(super) const BASE64_KEY: &str = "$base64";
 

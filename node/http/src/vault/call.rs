@@ -43,6 +43,10 @@ impl Verb {
     }
 }
 
+/// An extension of a request that this node makes itself: an OIDC role that names no policy is to grant none, instead of `default`.
+#[derive(Clone, Copy)]
+pub(super) struct OmitDefaultPolicy;
+
 /// A Vault API request.
 pub(super) struct Call {
     pub(super) verb: Verb,
@@ -54,6 +58,8 @@ pub(super) struct Call {
     pub(super) path: String,
     pub(super) body: Map<String, Value>,
     pub(super) is_merge_patch: bool,
+    /// Whether the request has [`OmitDefaultPolicy`].
+    pub(super) omits_default_policy: bool,
     /// The response wrapping TTL, if the client requests wrapping.
     pub(super) wrap_ms: Option<u64>,
     /// The client's token, or an empty string.
@@ -104,6 +110,7 @@ impl Call {
             path,
             body,
             is_merge_patch: has_content_type("application/merge-patch+json"),
+            omits_default_policy: parts.extensions.get::<OmitDefaultPolicy>().is_some(),
             wrap_ms: single_header(&parts.headers, "x-vault-wrap-ttl")?.map(parse_wrap_ttl).transpose()?.flatten(),
             token: Zeroizing::new(token.unwrap_or_default().to_owned()),
             now: times.log,
@@ -154,6 +161,7 @@ impl Call {
             path: self.path.clone(),
             body,
             is_merge_patch: self.is_merge_patch,
+            omits_default_policy: self.omits_default_policy,
             wrap_ms: self.wrap_ms,
             token: self.token.clone(),
             now: self.now,

@@ -31,6 +31,7 @@ mod quotas;
 mod reply;
 mod settings_store;
 mod ssh;
+mod sso;
 mod stored;
 mod sys;
 mod times;
@@ -38,6 +39,7 @@ mod transit;
 mod verbatim_settings;
 mod visibility;
 
+pub use sso::with_sso;
 pub use sys::password_policies::password_of_policy;
 #[doc(hidden)]
 pub use {identity::check_identity_template, node_adapters::ldap::is_filter as is_ldap_filter};

@@ -99,7 +99,7 @@ impl Case {
                 json = format!("[{json}]");
             }
             // In JSON, these wrapper messages are replaced by their content.
-            if !["Value", "Fields", "Tags", "Custom"].contains(&field.parent_message().name()) {
+            if !["Value", "Fields", "Tags", "Custom", "TextList"].contains(&field.parent_message().name()) {
                 json = format!(r#"{{"{}":{json}}}"#, field.name());
             }
         }

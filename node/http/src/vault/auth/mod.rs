@@ -13,6 +13,7 @@ mod token_settings;
 mod tokens;
 mod userpass;
 
+pub(super) use external::is_browser_role_active;
 pub(super) use token_roles::KIND as TOKEN_ROLES;
 pub(super) use tokens::{find, revoke, token_path};
 

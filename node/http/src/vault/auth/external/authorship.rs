@@ -39,7 +39,8 @@ impl Role<'_> {
     pub(super) fn omits_default(&self, settings: &Call, requested: &v1::Grants) -> bool {
         let is_oidc_role = supports_oidc(self.mount.kind) && issuers::is_oidc(self.mount.kind, settings).unwrap_or(false);
         let Some(caller) = self.caller().filter(|_| is_oidc_role && requested.policies.is_empty()) else { return false };
-        if self.active_grants().is_some_and(|grants| grants.policies.is_empty() && grants.roles.is_empty()) {
+        let grants_nothing = self.active_grants().is_some_and(|grants| grants.policies.is_empty() && grants.roles.is_empty());
+        if grants_nothing || self.call.omits_default_policy {
             return true;
         }
         let view = self.vault.services.view();

@@ -24,6 +24,7 @@ mod second_factor;
 
 pub(super) use alias_names::{alias_principals, warning_for_alias};
 pub(super) use ldap::ldap_principal;
+pub(in crate::vault) use oidc::is_browser_role_active;
 
 use super::grants::{add_old_names, role_grants, token_fields, write_reply};
 use super::{Mount, NAME, ensure_policies, require_root_namespace, role_updates, supports_oidc, token_settings};

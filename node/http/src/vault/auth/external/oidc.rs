@@ -9,6 +9,7 @@ use crate::vault::paths::to_holdfast;
 use crate::vault::pending_credential::PendingCredential;
 use crate::vault::reply::{Refusal, Reply};
 use node_core::status::Refused;
+use node_domain::auth_type::AuthType;
 use node_domain::identity::Issuer;
 use node_domain::ids::IdentityName;
 use node_domain::limits::QUOTE_BYTES_MAX;
@@ -58,6 +59,17 @@ pub(super) async fn store_client_secret(
     credentials::store(vault, call, mount, &call.text("oidc_client_id")?.unwrap_or_default(), &secret).await
 }
 
+/// Whether the role that clients call `name` allows browser logins at the `oidc` mount with this path.
+pub(in crate::vault) fn is_browser_role_active(vault: &Vault, path: &str, name: &str) -> bool {
+    let mount = Mount { kind: AuthType::Oidc, path };
+    is_active(vault, &mount, &role_names::stored_name(vault, &mount, name))
+}
+
+fn is_active(vault: &Vault, mount: &Mount<'_>, stored: &str) -> bool {
+    IdentityName::parse(&mount.identity(stored))
+        .is_ok_and(|name| vault.services.view().state.identity().issuer(&name).is_some_and(Issuer::is_oidc_only))
+}
+
 /// Loads the settings of the mount or a role without a permission check, because the caller has not logged in yet.
 async fn load_unchecked(vault: &Vault, call: &Call, kind: &str, name: &str) -> Result<Option<Call>, Refusal> {
     let settings = vault.services.read_config(&vault.services.view(), &format!("{kind}/{}", to_holdfast(name))).await;
@@ -81,8 +93,7 @@ async fn auth_url(vault: &Vault, call: &Call, mount: &Mount<'_>) -> Result<Reply
     let settings = settings.ok_or_else(|| Refusal::invalid(format!("role {role:?} could not be found")))?;
     let redirect = call.nonempty_text("redirect_uri")?.ok_or_else(|| Refusal::invalid("missing redirect_uri"))?;
     let is_allowed = is_allowed_redirect(&redirect, &settings.texts("allowed_redirect_uris")?.unwrap_or_default());
-    let is_in_force = IdentityName::parse(&mount.identity(&stored))
-        .is_ok_and(|name| vault.services.view().state.identity().issuer(&name).is_some_and(Issuer::is_oidc_only));
+    let is_in_force = is_active(vault, mount, &stored);
     if !is_allowed || !is_in_force {
         let to = truncate(&redirect);
         tracing::warn!(mount = mount.path, ?role, ?to, is_allowed, is_in_force, "an OIDC browser login could not be started");
