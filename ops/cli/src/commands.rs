@@ -58,6 +58,7 @@ pub(crate) mod secret;
 pub(crate) mod session;
 pub(crate) mod snapshot;
 pub(crate) mod ssh;
+pub(crate) mod sso;
 pub(crate) mod store;
 pub(crate) mod template;
 pub(crate) mod token;
@@ -179,6 +180,9 @@ commands! {
     /// Manage entities: one identity for a person or program across all its logins.
     #[command(subcommand)]
     Entity(entity::Command),
+    /// Set up single sign-on with an OpenID Connect provider.
+    #[command(subcommand)]
+    Sso(sso::Command),
     /// Manage groups of entities, and map an identity provider's groups to policies.
     #[command(subcommand)]
     Group(group::Command),
@@ -327,6 +331,7 @@ pub(crate) fn dispatch(command: Command, session: &Session, tree: fn() -> clap::
         Command::Offboard(command) => Box::pin(command.run(session)),
         Command::Scim(command) => Box::pin(command.run(session)),
         Command::Entity(command) => Box::pin(command.run(session)),
+        Command::Sso(command) => Box::pin(command.run(session)),
         Command::Group(command) => Box::pin(command.run(session)),
         Command::Policy(command) => Box::pin(command.run(session)),
         Command::Role(command) => Box::pin(command.run(session)),

@@ -15,7 +15,7 @@ pub(crate) const GROUPS: [(&str, &str); 8] = [
     ("Give secrets to programs", "init check run template agent session pipeline proxy"),
     (
         "Log in and control access",
-        "login logout token user machine cert-role issuer entity group policy role break-glass approvals offboard scim",
+        "login logout token user sso machine cert-role issuer entity group policy role break-glass approvals offboard scim",
     ),
     ("Rotate and synchronize", "rotate connection expiry creds lease store route"),
     ("Encrypt, sign and issue certificates", "transit pki ssh"),

@@ -83,6 +83,6 @@ pub(crate) fn mode(command: &Command, matches: &ArgMatches) -> Option<Mode> {
         true if matches.get_flag(DRY_RUN) => Some(Mode::DryRun),
         true => (!update::is_proposal(matches)).then_some(Mode::Apply),
         // These have their own output.
-        false => ["offboard", "review", "logout"].contains(&command.get_name()).then_some(Mode::RisksOnly),
+        false => ["offboard", "review", "logout", "setup", "link"].contains(&command.get_name()).then_some(Mode::RisksOnly),
     }
 }

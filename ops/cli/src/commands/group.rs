@@ -1,7 +1,7 @@
 //! `holdfast group`: manages identity groups and their members.
 
 use clap::{Args, Subcommand};
-use proto_client::v1;
+use proto_client::{Client, v1};
 use serde_json::{Value, json};
 use tonic::Code;
 
@@ -182,18 +182,22 @@ fn show(session: &Session, group: &v1::Group) -> Result<(), Failure> {
     })
 }
 
-async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
-    let client = session.client().await?;
+/// Lists the groups whose names begin with `prefix`, following all pages.
+pub(super) async fn fetch_all(client: &Client, prefix: String) -> Result<Vec<v1::Group>, Failure> {
     let mut groups = Vec::new();
     let mut request = v1::ListGroupsRequest { prefix, ..Default::default() };
     loop {
         let page = client.groups().list(request.clone()).await.context(|| "list the groups".to_owned())?;
         groups.extend(page.groups);
         if page.next_cursor.is_empty() {
-            break;
+            return Ok(groups);
         }
         request.cursor = page.next_cursor;
     }
+}
+
+async fn list(session: &Session, prefix: String) -> Result<(), Failure> {
+    let groups = fetch_all(&session.client().await?, prefix).await?;
     session.out.show(&json!({ "groups": groups.iter().map(summary_json).collect::<Vec<_>>() }), |out| {
         let row = |group: &v1::Group| [group.name.clone(), kind(group), group.member_count.to_string(), group.policies.join(",")];
         table::rows(out, &["NAME", "TYPE", "MEMBERS", "POLICIES"], groups.iter().map(row))

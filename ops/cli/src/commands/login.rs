@@ -11,7 +11,7 @@ mod vault_api;
 use std::path::PathBuf;
 
 use clap::Args;
-use proto_client::{Cloud, CloudLogin, v1};
+use proto_client::{Client, Cloud, CloudLogin, Token, v1};
 use zeroize::Zeroizing;
 
 use self::method::{Kind, Method, Options};
@@ -177,6 +177,19 @@ impl Login {
         let message = format!("logged in as {who} until {until}; the token is in {}", path.display());
         session.out.done(&token::to_json(&details), &message)
     }
+}
+
+/// Logs in with single sign-on, and stores nothing. Returns a client with the new token, and its principal.
+pub(super) async fn log_in_at_provider(
+    session: &Session,
+    mount: &str,
+    no_browser: bool,
+    callback_port: Option<u16>,
+) -> Result<(Client, String), Failure> {
+    let session = session.for_login(None)?;
+    let (result, _) = interactive::log_in(&session, &Options::oidc(mount, no_browser, callback_port)).await?;
+    let client = session.client().await?.with_token(&Token::parse(result.token.as_str())?)?;
+    Ok((client, result.details.principal))
 }
 
 /// Revoke the token that `holdfast login` stored, and delete it.

@@ -59,6 +59,11 @@ pub(super) struct Options {
 }
 
 impl Options {
+    /// Single sign-on with the default role of this mount.
+    pub(super) fn oidc(mount: &str, no_browser: bool, callback_port: Option<u16>) -> Options {
+        Options { method: Some(Kind::Oidc), mount: Some(mount.to_owned()), no_browser, callback_port, ..Options::default() }
+    }
+
     /// Returns the method that the flags select, with defaults from the `last` login, or `None` if neither implies one.
     /// `--method` ignores the last login.
     pub(super) fn method(&self, last: Option<Method>) -> Result<Option<Method>, Failure> {
