@@ -1,4 +1,4 @@
-// The ways to obtain a token. LDAP and OIDC are configured and served through the Vault API.
+// The ways to obtain a token. LDAP and OIDC logins are served through the Vault API.
 import { api, ApiError, call, exchange } from "./client";
 import { logIn } from "./session";
 
@@ -15,7 +15,7 @@ const explainRefusal =
   };
 
 /** A mount may be nested, such as `corp/ldap`. */
-export const mountPath = (mount: string) =>
+const mountPath = (mount: string) =>
   `/v1/auth/${mount
     .split("/")
     .filter(Boolean)
@@ -56,7 +56,7 @@ export async function withLink(link: string): Promise<void> {
 }
 
 /** Where a login continues at the provider. It is empty if the cluster starts none, and does not say why. */
-export async function authUrl(mount: string, body: object): Promise<string> {
+async function authUrl(mount: string, body: object): Promise<string> {
   return (await vault<{ data: { auth_url: string } }>("POST", `${mountPath(mount)}/oidc/auth_url`, body)).data.auth_url;
 }
 

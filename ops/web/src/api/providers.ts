@@ -1,66 +1,40 @@
-// Single sign-on is an OIDC mount of the Vault API, with a default role.
-import { nodeUrl, publicLink } from "./address";
-import { api, ApiError, exchange, ignoreStatus } from "./client";
-import { authUrl, mountPath } from "./logins";
+// Single sign-on. The server has the steps of its set-up, and the defaults.
+import { api, exchange, get, ignoreStatus } from "./client";
 
-export type Claims = Record<string, unknown>;
+export interface SsoSettings {
+  url: string;
+  client_id: string;
+  ca_pem: string;
+  /** Empty until the set-up has stored the role. */
+  role: string;
+  user_claim: string;
+  groups_claim: string;
+  scopes: string[];
+  required_claims: string[];
+  mfa_claims: string[];
+  policies: string[];
+  /** Whether clients without a token are told about it. */
+  listed: boolean;
+  enabled: boolean;
+}
 
 export interface Provider {
   mount: string;
-  /** Whether clients without a token are told about it. */
-  isListed: boolean;
-  /** The caller may not read its settings. */
-  isDenied?: boolean;
-  config?: { oidc_discovery_url: string; oidc_discovery_ca_pem?: string; oidc_client_id: string; default_role: string };
-  role?: {
-    user_claim: string;
-    groups_claim?: string;
-    oidc_scopes?: string[];
-    bound_claims?: Claims;
-    mfa_claims?: Claims;
-    allowed_redirect_uris?: string[];
-    token_policies?: string[];
-  };
-}
-
-interface Mount {
-  type: string;
-  config: { listing_visibility?: string };
+  /** Missing if the caller may not read them. */
+  settings?: SsoSettings;
 }
 
 /** Where `holdfast login` and Vault's command line receive the provider's response. */
 export const CLI_REDIRECT = "http://localhost:8250/oidc/callback";
 
-export const mountEntry = (mount: string): string => mountPath(mount).replace("/v1/", "/v1/sys/");
-export const rolePath = (mount: string, role: string): string => mountPath(mount) + api`/role/${role}`;
-export const redirectUris = (): string[] => [publicLink(), nodeUrl("/ui/"), CLI_REDIRECT];
+export const ssoPath = (mount: string): string => api`/sso/${mount}`;
 
-/** The data at a path of the Vault API, if there is any. */
-async function read<T>(url: string): Promise<T | undefined> {
-  return (await exchange<{ data: T }>("GET", url).catch(ignoreStatus(404)))?.data;
-}
-
-async function loadProvider(mount: string, { config: tuning }: Mount): Promise<Provider> {
-  const known = { mount, isListed: tuning.listing_visibility === "unauth" };
-  try {
-    const config = await read<Provider["config"]>(`${mountPath(mount)}/config`);
-    const role = config?.default_role ? await read<Provider["role"]>(rolePath(mount, config.default_role)) : undefined;
-    return { ...known, config, role };
-  } catch (error) {
-    if (error instanceof ApiError && error.status === 403) return { ...known, isDenied: true };
-    throw error;
-  }
+async function loadProvider(mount: string): Promise<Provider> {
+  return { mount, settings: await get<SsoSettings>(ssoPath(mount)).catch(ignoreStatus(403)) };
 }
 
 export async function loadProviders(): Promise<Provider[]> {
-  const mounts = Object.entries((await read<Record<string, Mount>>("/v1/sys/auth")) ?? {});
-  return Promise.all(
-    mounts.filter(([, { type }]) => type === "oidc").map(([path, mount]) => loadProvider(path.slice(0, -1), mount)),
-  );
-}
-
-/** A refused role can be stored without taking effect. Only the start of a login shows that. */
-export async function isBroken({ mount, role }: Provider): Promise<boolean> {
-  const redirect = role?.allowed_redirect_uris?.[0];
-  return redirect !== undefined && (await authUrl(mount, { redirect_uri: redirect }).catch(() => undefined)) === "";
+  const { data } = await exchange<{ data: Record<string, { type: string }> }>("GET", "/v1/sys/auth");
+  const mounts = Object.entries(data).filter(([, { type }]) => type === "oidc");
+  return Promise.all(mounts.map(([path]) => loadProvider(path.slice(0, -1))));
 }

@@ -177,7 +177,7 @@ async function setsUpSso(admin, user) {
   await signOn();
   await user.sees(/Single sign-on failed: .*groups/);
   await admin.click("Edit oidc");
-  await admin.submit("Save", { "Client secret": random(), "Required claims": "groups=admins\ngroups=developers" });
+  await admin.submit("Save", { "Required claims": "groups=admins\ngroups=developers" });
   await admin.submit("Close");
   await signOn();
   assert.equal((await reveal(user))[1], "shop");

@@ -22,9 +22,6 @@ async function setsUpSso(admin) {
     "Issuer URL": `${cluster.facts.provider_url}/nowhere`,
     "Client id": cluster.facts.client_id,
     "Client secret": clientSecret(),
-    Scopes: `${await admin.page.getByLabel("Scopes").inputValue()}, groups`,
-    "Groups claim": "groups",
-    "Claims that prove a second factor": "amr=mfa",
   });
   await admin.click("Save");
   await admin.sees("Could not save the provider's settings");

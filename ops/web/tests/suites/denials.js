@@ -151,7 +151,7 @@ scenario("denials: where an empty field has a meaning, it shows that meaning and
   for (const [route, button, label, meaning] of [
     ["approvals/rules", "Protect a folder", "Folder", "the whole environment"],
     ["secrets/development", "Import", "Folder", "the top level"],
-    ["access/sso", "Set up single sign-on", "Groups claim", "none"],
+    ["access/sso", "Set up single sign-on", "Groups claim", "the default"],
   ]) {
     await tab.go(route);
     await tab.click(button);

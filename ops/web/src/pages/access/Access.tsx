@@ -16,7 +16,7 @@ const SECTIONS = [
   { name: "Tokens", command: "holdfast token list", capability: "tokens", List: Tokens },
   { name: "Roles", command: "holdfast role list", capability: "policies", List: Roles },
   { name: "Policies", command: "holdfast policy list", capability: "policies", List: Policies },
-  { name: "SSO", command: "vault auth list", capability: "identities", List: Sso },
+  { name: "SSO", command: "holdfast sso get", capability: "identities", List: Sso },
   { name: "Inventory", command: "holdfast audit access", capability: "audit", List: AccessInventory },
 ] as const;
 

@@ -1,6 +1,6 @@
-import { exchange, refresh } from "../../api/client";
+import { change } from "../../api/client";
 import { mayWrite, VAULT_ENVIRONMENT } from "../../api/permissions";
-import { isBroken, loadProviders, mountEntry, type Provider } from "../../api/providers";
+import { loadProviders, ssoPath, type Provider } from "../../api/providers";
 import { useViewer } from "../../api/session";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Card, Empty } from "../../components/Layout";
@@ -10,21 +10,18 @@ import { Badge, Tags } from "../../components/Text";
 import { useQuery } from "../../lib/hooks";
 import { GrantList } from "./Grants";
 import { Scim } from "./Scim";
-import { claimLines, SsoDialog } from "./SsoDialog";
+import { SsoDialog } from "./SsoDialog";
 import { SsoReadyDialog } from "./SsoReadyDialog";
 
 async function remove(mount: string): Promise<string> {
-  await exchange("DELETE", mountEntry(mount));
-  refresh();
+  await change("DELETE", ssoPath(mount));
   return `Removed single sign-on at ${mount}.`;
 }
 
-function State(provider: Provider) {
-  const { mount, isDenied, config, role } = provider;
-  const broken = useQuery(role ? mount : null, () => isBroken(provider));
-  if (isDenied) return <Badge>no access</Badge>;
-  if (!role) return <Badge tone="warn">{config ? "no default role" : "incomplete"}</Badge>;
-  return broken.data ? <Badge tone="warn">role not enabled: save it again</Badge> : null;
+function State({ settings }: Provider) {
+  if (!settings) return <Badge>no access</Badge>;
+  if (settings.enabled) return null;
+  return <Badge tone="warn">{settings.role ? "role not enabled: save it again" : "incomplete"}</Badge>;
 }
 
 function Providers() {
@@ -55,17 +52,17 @@ function Providers() {
               Provider: (provider) => (
                 <>
                   <strong>{provider.mount}</strong> <State {...provider} />
-                  <small class="muted">{provider.config?.oidc_discovery_url}</small>
+                  <small class="muted">{provider.settings?.url}</small>
                 </>
               ),
-              "Required claims": ({ role }) => role && <Tags items={claimLines(role.bound_claims)} />,
-              "Second factor": ({ role }) => role && <Tags items={claimLines(role.mfa_claims)} />,
-              Access: ({ role }) => role && <GrantList policies={role.token_policies ?? []} />,
+              "Required claims": ({ settings }) => settings && <Tags items={settings.required_claims} />,
+              "Second factor": ({ settings }) => settings && <Tags items={settings.mfa_claims} />,
+              Access: ({ settings }) => settings && <GrantList policies={settings.policies} />,
               Actions: (provider) =>
-                !provider.isDenied && (
+                provider.settings && (
                   <>
                     <DialogButton label="How to log in" about={`at ${provider.mount}`}>
-                      <SsoReadyDialog mount={provider.mount} hasGroups={Boolean(provider.role?.groups_claim)} />
+                      <SsoReadyDialog mount={provider.mount} hasGroups={provider.settings.groups_claim !== ""} />
                     </DialogButton>
                     {may("update", VAULT_ENVIRONMENT) && (
                       <DialogButton label="Edit" about={provider.mount}>
