@@ -100,7 +100,7 @@ impl<'a> Link<'a> {
                     "find the cause with `holdfast audit query --operation login.cause --since 1h`, and run `{again}`"
                 ))
             })?;
-        let linked = self.link(local, &at_provider, &login).await;
+        let linked = self.link(session, local, &at_provider, &login).await;
         // The token has served its purpose, and may be a colleague's.
         if let Err(error) = at_provider.tokens().revoke(v1::RevokeTokenRequest { accessor: String::new() }).await {
             session.out.warn(&format!("the token of the login at the provider was not revoked: {}", error.message));
@@ -112,7 +112,7 @@ impl<'a> Link<'a> {
         format!("linked the user {} with {} at {}", self.user, self.account, self.mount)
     }
 
-    async fn link(&self, local: &Client, at_provider: &Client, login: &str) -> Result<(), Failure> {
+    async fn link(&self, session: &Session, local: &Client, at_provider: &Client, login: &str) -> Result<(), Failure> {
         let found = local.entities().get(v1::EntityRequest { name: login.to_owned() }).await;
         let entity = found.context(|| format!("read the entity of {login}"))?;
         let profile = entity.profiles.iter().find(|profile| profile.principal == login).cloned().unwrap_or_default();
@@ -134,7 +134,8 @@ impl<'a> Link<'a> {
         let request = v1::LinkEntityRequest { name: entity.name, principal: self.user.clone() };
         local.entities().link(request.clone()).await.context(|| format!("link {} with {}", self.user, self.account))?;
         // Only this proves that the account's owner agrees.
-        at_provider.entities().link(request).await.context(|| format!("confirm the link as {}", self.account))?;
+        let linked = at_provider.entities().link(request).await.context(|| format!("confirm the link as {}", self.account))?;
+        linked.warnings.iter().for_each(|warning| session.out.warn(warning));
         Ok(())
     }
 
