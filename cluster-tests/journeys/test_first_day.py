@@ -1,18 +1,17 @@
 """The guides for one server and for a team, as written. They start with an installation, so they have a server of their own."""
 
-import copy
 import json
 import re
 import shutil
 import subprocess
 
 import pytest
-from testkit import Guide, Machine, accept_invitation, until
-from testkit.company import set_up
-from testkit.company.api import Api
+from testkit import Guide, Machine, Terminal, accept_invitation, until
 
 URL = "https://holdfast.example.org:7100"
-DENIED, UNAUTHENTICATED = 4, 5
+USAGE, DENIED, UNAUTHENTICATED = 2, 4, 5
+POLICIES, SSO, SCIM = "Create starter policies", "Connect single sign-on", "Remove leavers automatically"
+COLLEAGUE, PROTECT, ROOT = "Add a second administrator", "Protect a folder", "Revoke the root token"
 SESSION = """mkdir shop; cd shop; holdfast init shop
     holdfast session start; holdfast run -- printenv KEY; holdfast session end"""
 
@@ -76,26 +75,100 @@ def test_the_released_commands_restore_a_lost_server_from_the_backups_and_the_ki
         restored.variables |= {"HOLDFAST_CONFIG": "new/client.toml"}
         assert restored.sh("holdfast get shop/key -e production -o raw") == "first"
         restored.sh("holdfast snapshot save; cp new/root-token old-token")
-        restored.follow(Guide("use/team.md", {"kit/root-token": "new/root-token"}), "Revoke the root token")
+        restored.follow(Guide("use/team.md", {"kit/root-token": "new/root-token"}), ROOT)
         restored.sh("holdfast env list --token-file old-token", UNAUTHENTICATED)
 
 
-def test_the_first_administrator_sets_up_a_team_without_a_root_token(server, company, issuer):
+def browser(company, who):
+    """The variables of a browser that logs in to this account at the provider."""
+    return {"USER": who, "BROWSER": company.variables(who)["BROWSER"]}
+
+
+@pytest.fixture(scope="module")
+def team_server(server, company):
+    """The first sections of the team guide. At the provider, ada is ivy@example.org, and max is the second administrator."""
+    port = f"--callback-port {company.callback_port}"
+    groups = {"admins=": "access-admins=", "engineering=": "on-call="}
+    places = {URL: server.url, "https://example.okta.com": f"{company.provider.url} {port}"}
+    guide = Guide("use/team.md", groups | places | {"--ca-file ca.pem": f"--ca-file ca.pem {port}"})
+    server.follow(guide, POLICIES)
+    with Terminal(guide.script(SSO), server.home, server.variables | browser(company, "ivy")) as terminal:
+        terminal.answer("client secret", company.provider.client_secret)
+        terminal.answer("(empty to skip):", "ivy@example.org")
+        screen = terminal.finish()
+    assert "linked the user ada with ivy@example.org" in screen
+    assert "warning" not in screen
+    assert company.provider.client_secret not in screen
+    server.follow(guide, SCIM)
+    home, variables = server.workstation("max")
+    guide.run(COLLEAGUE, cwd=home, variables=variables | browser(company, "max"))
+    server.follow(guide, PROTECT)
+    return server
+
+
+def test_the_guides_take_at_most_twelve_commands_from_an_installed_server_to_a_team():
+    sections = [("operate/one-server.md", "Log in")]
+    sections += [("use/team.md", heading) for heading in (POLICIES, SSO, SCIM, COLLEAGUE, PROTECT, ROOT)]
+    script = "".join(block for page, heading in sections for block in Guide(page).blocks(heading))
+    commands = [command for command in re.split(r"[\n;|&]", script.replace("\\\n", "")) if command.strip()]
+    assert len(commands) <= 12, commands
+    assert all(command.startswith(("holdfast ", "rm ")) for command in commands), commands
+
+
+def test_two_administrators_approve_for_each_other_and_neither_login_approves_her_own_change(team_server, company):
+    server = team_server
+    assert "root" not in [token["principal"] for token in json.loads(server.sh("holdfast token list -o json"))["tokens"]]
+    assert [mount["mount"] for mount in json.loads(server.sh("holdfast scim status -o json"))["mounts"]] == ["oidc"]
+    login = f"holdfast login {server.url} --ca-file ca.pem --callback-port {company.callback_port}"
+    server.run_as("ivy", login, **browser(company, "ivy"))
+
+    def run(who, command, code=0):
+        return server.sh(command, code) if who == "ada" else server.run_as(who, command, code)
+
+    put = "holdfast put production:payments/key --generate 32"
+    for requester, other_login, approver in [("ada", "ivy", "max"), ("ivy", "ada", "max"), ("max", "max", "ada")]:
+        change = json.loads(run(requester, f"{put} --propose --yes -o json"))["id"]
+        run(other_login, f"holdfast change approve {change} --yes", DENIED)
+        run(approver, f"holdfast change approve {change} --yes")
+        run(requester, f"holdfast change apply {change} --yes")
+
+
+def test_a_colleagues_browser_session_is_never_linked(team_server, company):
+    server = team_server
+    before = server.sh("holdfast entity get ada -o json")
+    variables = " ".join(f"{name}={value}" for name, value in browser(company, "max").items())
+    link = f"{variables} holdfast sso link --yes --callback-port {company.callback_port}"
+    assert "--account" in server.sh(link, USAGE)
+    assert "logged in as max@example.org, not as ivy@example.org" in server.sh(f"{link} --account ivy@example.org", USAGE)
+    assert json.loads(server.sh("holdfast entity get ada -o json"))["aliases"] == json.loads(before)["aliases"]
+
+
+def test_a_later_set_up_changes_only_what_it_names(team_server, company):
+    server = team_server
+    before = json.loads(server.sh("holdfast sso get -o json"))
+    assert (before["user_claim"], before["scopes"], before["policies"]) == ("sub", ["profile", "email", "groups"], [])
+    assert {f"{server.url}/ui/", "http://localhost:8250/oidc/callback"} == set(before["redirect_uris"])
+    server.sh(f"holdfast sso setup --client-secret-file - --group web-leads=auditor < {company.provider.client_secret_file}")
+    assert "every account" in server.sh("holdfast sso setup --policy developer", USAGE)
+    assert "--mount" in server.sh(f"holdfast sso setup --url {company.provider.url}/other", USAGE)
+    added = {"alias": "web-leads", "name": "web-leads", "policies": ["auditor"]}
+    assert json.loads(server.sh("holdfast sso get -o json")) == before | {"groups": [*before["groups"], added]}
+    assert "nothing to confirm" in server.attempt("holdfast issuer confirm oidc.people --propose").stderr
+
+
+def test_the_first_administrator_invites_people_and_gives_ci_access(team_server, company, issuer):
+    server = team_server
     (server.home / "jwks.json").write_text(json.dumps(issuer.key_set))
-    guide = Guide("use/team.md", {"engineering": "on-call", "--issuer github": "--issuer github --jwks-file jwks.json"})
-    ben, cleo = server.links(server.follow(guide, "Create starter policies", "Invite people"))
-    without_groups = copy.copy(company)
-    without_groups.groups = {}
-    token = server.sh("cat .local/state/holdfast/logins/*").strip()
-    set_up.configure_sso(without_groups, Api(server.url, server.home / "kit/ca.pem", token))
-    server.follow(guide, "Use single sign-on", "Give CI access")
+    guide = Guide("use/team.md", {"--issuer github": "--issuer github --jwks-file jwks.json"})
+    ben, cleo = server.links(server.follow(guide, "Invite people"))
+    server.follow(guide, "Give CI access")
 
     connection = {"HOLDFAST_ADDR": server.url, "HOLDFAST_CA_FILE": "ca.pem"}
     accept(server, "ben", ben)
     accept(server, "cleo", cleo)
     accept(server, "eve", server.sh("holdfast user invite eve --policy administrator").strip())
     login = f"holdfast login {server.url} --ca-file ca.pem --callback-port {company.callback_port}"
-    server.run_as("ana", login, USER="ana", BROWSER=company.variables("ana")["BROWSER"])
+    server.run_as("ana", login, **browser(company, "ana"))
     server.sh("holdfast alert sink put security --log --kind violation")
     for developer in ("ana", "cleo"):
         server.run_as(developer, "for env in development staging; do printf x | holdfast put shop/key - -e $env; done")

@@ -16,6 +16,15 @@ async fn client_with_rules<'a>(root: &Client<'a>, name: &str, rules: Value) -> C
     Client { cluster: root.cluster, token: created["auth"]["client_token"].as_str().unwrap().to_owned() }
 }
 
+/// Calls the REST API for single sign-on at this mount.
+async fn sso(client: &Client<'_>, method: &str, mount: &str, body: Value) -> Response {
+    let token = format!("authorization: Bearer {}", client.token);
+    let json: &[&str] = if body.is_null() { &[] } else { &crate::http::JSON };
+    let arguments = [&["--request", method, "--header", &token][..], json].concat();
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    curl(client.cluster, 0, &format!("/api/v1/sso/{mount}"), &arguments, body.as_bytes()).await
+}
+
 async fn log_in<'a>(anonymous: &Client<'a>, issuer: &Issuer) -> Client<'a> {
     let started = anonymous.expect_ok("POST", "auth/oidc/oidc/auth_url", json!({ "redirect_uri": REDIRECT }), &[]).await;
     let url = started["data"]["auth_url"].as_str().unwrap();
@@ -62,6 +71,34 @@ async fn an_administrator_can_create_a_role_without_policies_and_its_logins_lack
     colleague.expect_ok("GET", "auth/token/lookup-self", Value::Null, &[]).await;
     assert_eq!(colleague.expect_error("GET", "secret/data/default/db", Value::Null).await, 403);
     assert_eq!(admin.expect_error("POST", "auth/oidc/role/people", json!({ "token_policies": ["default"] })).await, 403);
+
+    check_the_service_has_the_same_rules(&root, &admin, &issuer).await;
+}
+
+/// `admin` may configure the mount `oidc`, which exists, and no other. The policy `default` has rules.
+async fn check_the_service_has_the_same_rules(root: &Client<'_>, admin: &Client<'_>, issuer: &Issuer) {
+    let anonymous = Client { cluster: root.cluster, token: String::new() };
+    let first = json!({ "url": issuer.url, "client_id": "holdfast", "client_secret": "hunter2" });
+    assert_eq!(sso(admin, "POST", "corp", first.clone()).await.code, 403);
+    assert_eq!(sso(admin, "POST", "oidc", json!({ "policies": ["default"], "allow_any_account": true })).await.code, 403);
+    assert_eq!(sso(admin, "DELETE", "oidc", Value::Null).await.code, 403);
+    assert_eq!(sso(root, "POST", "userpass", first.clone()).await.code, 400);
+    assert_eq!(sso(root, "DELETE", "oidc", Value::Null).await.code, 200);
+    assert_eq!(sso(root, "GET", "oidc", Value::Null).await.code, 404);
+
+    // Not even root's role grants `default`.
+    let created = sso(root, "POST", "oidc", first).await;
+    assert_eq!(created.code, 200, "{created:?}");
+    assert!(!created.body.contains("hunter2"), "{created:?}");
+    let mut expected = created.json();
+    let defaults = ["enabled", "listed", "scopes", "mfa_claims", "ttl_ms"].map(|name| expected[name].clone());
+    assert_eq!(json!(defaults), json!([true, true, ["profile", "email"], ["amr=mfa"], 28_800_000]));
+    let colleague = log_in(&anonymous, issuer).await;
+    assert_eq!(colleague.expect_error("GET", "secret/data/default/db", Value::Null).await, 403);
+
+    expected["mfa_claims"] = json!([]);
+    assert_eq!(sso(admin, "POST", "oidc", json!({ "client_secret": "hunter3", "mfa_claims": [] })).await.json(), expected);
+    colleague.expect_ok("GET", "auth/token/lookup-self", Value::Null, &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
