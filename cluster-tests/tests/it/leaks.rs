@@ -43,92 +43,101 @@ fn the_search_finds_a_planted_value_in_every_encoding() {
     assert!(hits(&[clean], &planted).is_empty());
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
-    let directory = tempfile::tempdir().unwrap();
-    let mut cluster = ProcessCluster::prepare(directory.path(), 3);
-    cluster.set("log.level=trace,openraft=trace");
-    // Smaller segments only reduce the number of zeros to search.
-    cluster.set("storage.segment_bytes=1048576");
-    cluster.start_all();
-    cluster.ready().await;
-    let client = cluster.client(None).await;
+/// Three nodes that log everything need most of a core just to keep their leader.
+mod timed {
+    use super::*;
 
-    let value = random_text("value");
-    let second = random_text("second");
-    let field = random_text("field");
-    let name = random_text("name");
-    let moved = random_text("moved");
-    let refused = random_text("refused");
-    let put =
-        |path: &str, value| v1::PutRequest { environment: ENVIRONMENT.into(), path: path.into(), value, ..Default::default() };
-    let get = |path: &str| v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
-    let copy = |from: &str, to: &str| v1::CopyRequest {
-        environment: ENVIRONMENT.into(),
-        from: from.into(),
-        to: to.into(),
-        expect: None,
-    };
-    let secrets = client.secrets();
-    secrets.put(put(&name, text(&value))).await.unwrap();
-    secrets.put(put(&name, text(&second))).await.unwrap();
-    let fields = v1::Fields { json: [("password".to_owned(), format!("\"{field}\""))].into() };
-    secrets.put(put("structured", Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields)) }))).await.unwrap();
-    secrets.get(get(&name)).await.unwrap();
-    secrets.get(get("structured")).await.unwrap();
-    secrets.get(get(&refused)).await.unwrap_err();
-    secrets.copy(copy(&name, &moved)).await.unwrap();
-    let rollback = v1::RollbackRequest { environment: ENVIRONMENT.into(), path: name.clone(), to_version: 1, expect: None };
-    secrets.rollback(rollback).await.unwrap();
-    let versions = v1::VersionsRequest { environment: ENVIRONMENT.into(), path: name.clone(), versions: vec![1], all: false };
-    secrets.destroy(versions).await.unwrap();
-    let policy = v1::Policy { name: "none".into(), ..Default::default() };
-    client.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();
-    let create =
-        v1::CreateTokenRequest { principal: "ana".into(), policies: vec!["none".into()], ttl_ms: 0, ..Default::default() };
-    let token = client.tokens().create(create).await.unwrap().token;
-    let as_ana = client.with_token(&Token::parse(token.clone()).unwrap()).unwrap();
-    as_ana.secrets().get(get(&name)).await.unwrap_err();
-    let wrong = random_text("hf_wrong");
-    client.with_token(&Token::parse(wrong.clone()).unwrap()).unwrap().secrets().get(get(&name)).await.unwrap_err();
-    for node in 0..3 {
-        cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
-    }
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut cluster = ProcessCluster::prepare(directory.path(), 3);
+        cluster.set("log.level=trace,openraft=trace");
+        // Smaller segments only reduce the number of zeros to search.
+        cluster.set("storage.segment_bytes=1048576");
+        cluster.start_all();
+        cluster.ready().await;
+        let client = cluster.client(None).await;
 
-    let root = cluster.root_token();
-    let planted = [
-        Canary::new("value", &value),
-        Canary::new("second value", &second),
-        Canary::new("field", &field),
-        Canary::new("secret name", &name),
-        Canary::new("copied name", &moved),
-        Canary::new("refused name", &refused),
-        Canary::new("token", &token),
-        Canary::new("token without its prefix", token.trim_start_matches("hf_")),
-        Canary::new("wrong token", &wrong),
-        Canary::new("root token", root.expose()),
-    ];
-    let files = |cluster: &ProcessCluster| {
-        let mut files = Vec::new();
+        let value = random_text("value");
+        let second = random_text("second");
+        let field = random_text("field");
+        let name = random_text("name");
+        let moved = random_text("moved");
+        let refused = random_text("refused");
+        let put = |path: &str, value| v1::PutRequest {
+            environment: ENVIRONMENT.into(),
+            path: path.into(),
+            value,
+            ..Default::default()
+        };
+        let get = |path: &str| v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
+        let copy = |from: &str, to: &str| v1::CopyRequest {
+            environment: ENVIRONMENT.into(),
+            from: from.into(),
+            to: to.into(),
+            expect: None,
+        };
+        let secrets = client.secrets();
+        secrets.put(put(&name, text(&value))).await.unwrap();
+        secrets.put(put(&name, text(&second))).await.unwrap();
+        let fields = v1::Fields { json: [("password".to_owned(), format!("\"{field}\""))].into() };
+        secrets.put(put("structured", Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields)) }))).await.unwrap();
+        secrets.get(get(&name)).await.unwrap();
+        secrets.get(get("structured")).await.unwrap();
+        secrets.get(get(&refused)).await.unwrap_err();
+        secrets.copy(copy(&name, &moved)).await.unwrap();
+        let rollback = v1::RollbackRequest { environment: ENVIRONMENT.into(), path: name.clone(), to_version: 1, expect: None };
+        secrets.rollback(rollback).await.unwrap();
+        let versions = v1::VersionsRequest { environment: ENVIRONMENT.into(), path: name.clone(), versions: vec![1], all: false };
+        secrets.destroy(versions).await.unwrap();
+        let policy = v1::Policy { name: "none".into(), ..Default::default() };
+        client.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();
+        let create =
+            v1::CreateTokenRequest { principal: "ana".into(), policies: vec!["none".into()], ttl_ms: 0, ..Default::default() };
+        let token = client.tokens().create(create).await.unwrap().token;
+        let as_ana = client.with_token(&Token::parse(token.clone()).unwrap()).unwrap();
+        as_ana.secrets().get(get(&name)).await.unwrap_err();
+        let wrong = random_text("hf_wrong");
+        client.with_token(&Token::parse(wrong.clone()).unwrap()).unwrap().secrets().get(get(&name)).await.unwrap_err();
         for node in 0..3 {
-            collect_files(&cluster.home(node).join("data"), &mut files);
-            files.push(cluster.log(node));
+            cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
         }
-        files
-    };
-    // Search while the nodes run, and again after one was killed and the others shut down gracefully.
-    while_suspended(&cluster, || {
-        let running = files(&cluster);
-        assert!(running.len() > 20, "too few files to search: {running:?}");
-        assert_eq!(hits(&running, &planted), Vec::<String>::new());
-    });
-    cluster.kill(0);
-    cluster.signal(1, libc::SIGTERM);
-    cluster.signal(2, libc::SIGTERM);
-    for node in [1, 2] {
-        cluster.wait_for_exit(node, Duration::from_secs(30));
+
+        let root = cluster.root_token();
+        let planted = [
+            Canary::new("value", &value),
+            Canary::new("second value", &second),
+            Canary::new("field", &field),
+            Canary::new("secret name", &name),
+            Canary::new("copied name", &moved),
+            Canary::new("refused name", &refused),
+            Canary::new("token", &token),
+            Canary::new("token without its prefix", token.trim_start_matches("hf_")),
+            Canary::new("wrong token", &wrong),
+            Canary::new("root token", root.expose()),
+        ];
+        let files = |cluster: &ProcessCluster| {
+            let mut files = Vec::new();
+            for node in 0..3 {
+                collect_files(&cluster.home(node).join("data"), &mut files);
+                files.push(cluster.log(node));
+            }
+            files
+        };
+        // Search while the nodes run, and again after one was killed and the others shut down gracefully.
+        while_suspended(&cluster, || {
+            let running = files(&cluster);
+            assert!(running.len() > 20, "too few files to search: {running:?}");
+            assert_eq!(hits(&running, &planted), Vec::<String>::new());
+        });
+        cluster.kill(0);
+        cluster.signal(1, libc::SIGTERM);
+        cluster.signal(2, libc::SIGTERM);
+        for node in [1, 2] {
+            cluster.wait_for_exit(node, Duration::from_secs(30));
+        }
+        assert_eq!(hits(&files(&cluster), &planted), Vec::<String>::new());
+        let log = std::fs::read_to_string(cluster.log(0)).unwrap();
+        assert!(log.contains("TRACE"), "the logs are at their most verbose");
     }
-    assert_eq!(hits(&files(&cluster), &planted), Vec::<String>::new());
-    let log = std::fs::read_to_string(cluster.log(0)).unwrap();
-    assert!(log.contains("TRACE"), "the logs are at their most verbose");
 }

@@ -235,32 +235,38 @@ async fn arbitrary_bytes_can_be_wrapped_are_unwrapped_once_and_are_audited() {
     assert!(journal.contains("bytes: all of them") && journal.contains("too large"), "{journal}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn no_ticket_or_key_leaks_into_a_data_directory_a_log_or_command_output() {
-    let mut fixture = start_with(&["log.level=trace,openraft=trace", "storage.segment_bytes=1048576"]).await;
-    fixture.cluster.prepare_node();
-    let read = |name: &str| std::fs::read_to_string(fixture.cluster.home(3).join(name)).unwrap();
-    let peer = read("tls/peer.key").lines().nth(1).unwrap().to_owned();
-    let seal = read("seal.key").trim().to_owned();
-    let (ticket, invited) = fixture.invite(3, "10m");
-    let token = decode(&ticket)["token"].as_str().unwrap().to_owned();
-    let first = fixture.join(&ticket, &fixture.path("node4"));
-    let second = fixture.join(&ticket, &fixture.path("second"));
-    assert_eq!((first.0, second.0), (Some(0), Some(4)));
+/// Three nodes that log everything need most of a core just to keep their leader.
+mod timed {
+    use super::*;
 
-    let output_file = fixture.path("said");
-    std::fs::write(&output_file, [invited, first.1, second.1].concat()).unwrap();
-    let planted = [Canary::new("ticket", &token), Canary::new("key of the node", &peer), Canary::new("key of the seal", &seal)];
-    while_suspended(&fixture.cluster, || {
-        let mut files = vec![output_file];
-        for node in 0..3 {
-            collect_files(&fixture.cluster.home(node).join("data"), &mut files);
-            files.push(fixture.cluster.log(node));
-        }
-        assert_eq!(hits(&files, &planted), Vec::<String>::new());
-    });
-    assert!(
-        !hits(&[fixture.path("node4/seal.key"), fixture.path("node4/tls/peer.key")], &planted).is_empty(),
-        "the search finds them"
-    );
+    #[tokio::test(flavor = "multi_thread")]
+    async fn no_ticket_or_key_leaks_into_a_data_directory_a_log_or_command_output() {
+        let mut fixture = start_with(&["log.level=trace,openraft=trace", "storage.segment_bytes=1048576"]).await;
+        fixture.cluster.prepare_node();
+        let read = |name: &str| std::fs::read_to_string(fixture.cluster.home(3).join(name)).unwrap();
+        let peer = read("tls/peer.key").lines().nth(1).unwrap().to_owned();
+        let seal = read("seal.key").trim().to_owned();
+        let (ticket, invited) = fixture.invite(3, "10m");
+        let token = decode(&ticket)["token"].as_str().unwrap().to_owned();
+        let first = fixture.join(&ticket, &fixture.path("node4"));
+        let second = fixture.join(&ticket, &fixture.path("second"));
+        assert_eq!((first.0, second.0), (Some(0), Some(4)));
+
+        let output_file = fixture.path("said");
+        std::fs::write(&output_file, [invited, first.1, second.1].concat()).unwrap();
+        let planted =
+            [Canary::new("ticket", &token), Canary::new("key of the node", &peer), Canary::new("key of the seal", &seal)];
+        while_suspended(&fixture.cluster, || {
+            let mut files = vec![output_file];
+            for node in 0..3 {
+                collect_files(&fixture.cluster.home(node).join("data"), &mut files);
+                files.push(fixture.cluster.log(node));
+            }
+            assert_eq!(hits(&files, &planted), Vec::<String>::new());
+        });
+        assert!(
+            !hits(&[fixture.path("node4/seal.key"), fixture.path("node4/tls/peer.key")], &planted).is_empty(),
+            "the search finds them"
+        );
+    }
 }
