@@ -4,7 +4,7 @@
 //! valid tokens, and with the token that they would get by repeating their last login. So people are included while they are
 //! logged out, but the members of a group or role only once they have logged in.
 
-use super::two_person::{Assurance, Person, logins, next_login};
+use super::two_person::{Assurance, Party, Purpose, logins, next_login};
 use super::{Context, RequestContext};
 use crate::identity::LoginSource;
 use crate::ids::{ClockTime, EnvironmentName, PrincipalName, Stamp};
@@ -74,21 +74,24 @@ impl State {
         // Consider users before their creators. Choosing an administrator first would rule out every user whom they created,
         // although those users are distinct from each other.
         names.sort_by_cached_key(|name| Reverse(self.login_controllers(name).len()));
-        let mut people = Vec::<Person<'a>>::new();
+        let mut people = Vec::new();
         let mut reasons = Vec::new();
         for name in names {
             if people.len() >= enough {
                 break;
             }
-            let person = self.person(name);
-            match people.iter().find_map(|other| Some((other.name, person.why_same(other)?))) {
-                Some((other, why)) => {
+            let tie_with = |other: &&'a PrincipalName| {
+                Some((*other, self.tie(Purpose::Headcount, Party::named(name), Party::named(other))?))
+            };
+            match people.iter().find_map(tie_with) {
+                Some((other, tie)) => {
+                    let why = self.explain_tie(&tie, "");
                     reasons.push(format!("{} and {} count as one person, because {why}", self.label(name), self.label(other)));
                 }
-                None => people.push(person),
+                None => people.push(name),
             }
         }
-        (people.into_iter().map(|person| person.name).collect(), reasons)
+        (people, reasons)
     }
 
     /// The token that `who` would get with the groups and the second factor of their last login.

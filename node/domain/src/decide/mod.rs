@@ -37,7 +37,7 @@ mod secrets;
 mod tokens;
 mod transact;
 mod transfer;
-mod two_person;
+pub mod two_person;
 mod unconfirmed_policies;
 pub(crate) mod vault_actions;
 mod vault_settings;

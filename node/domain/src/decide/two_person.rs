@@ -1,25 +1,27 @@
-//! The two-person rule: who controls a token, and which principals are different people. `verdict` has the one function that
-//! decides whether an approval counts.
+//! The two-person rule: which principals are different people, and whose approval counts.
 //!
-//! A token is controlled by everyone in its creator chain: its creator can create another, and the creator of its user or machine
-//! can log in as that. Two principals are two people only if neither controls the other's token. Logins of one entity are one
-//! person.
+//! `control` finds everyone who may act in a name, `table` says which of their links count for a purpose, `ties` compares two
+//! parties by it, and `wording` explains the result. `verdict` has the one function that decides whether an approval counts.
 
 mod admissions;
-mod person;
+mod control;
+mod oracle;
 mod provider;
 mod reviewer;
 mod splits;
+mod table;
 mod ties;
 mod verdict;
+mod wording;
 mod workload;
-mod workload_ties;
 
-pub(crate) use person::Person;
+pub use control::{Controller, Party};
+pub use oracle::Comparison;
 pub(crate) use splits::confirm_split;
+pub use table::{Link, Meeting, Purpose, Row, TIES};
+pub use ties::Tie;
 pub(crate) use verdict::{ApprovalKind, ApprovalRequest, Assurance};
 
-use crate::areas::administration::Grantee;
 use crate::areas::pipelines::PRINCIPAL_PREFIX;
 use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
@@ -50,16 +52,17 @@ impl RequestContext<'_> {
     pub(crate) fn is_root_token(&self) -> bool {
         self.state.lineage_principals(self.token).into_iter().all(is_root) && self.holds_root()
     }
-
-    /// The creator chain of the caller's token and the authors of provider changes behind it, excluding the caller.
-    pub(crate) fn token_creators(&self) -> Vec<PrincipalName> {
-        let mut creators = self.state.creator_chain(self.token);
-        creators.extend(self.state.provider_authors(self.token).into_iter().cloned());
-        creators.into_iter().filter(|creator| *creator != self.token.principal).collect()
-    }
 }
 
 impl State {
+    /// What a request records about its token: the creator chain and the authors of provider changes behind it, excluding its own name.
+    #[must_use]
+    pub fn recorded_creators(&self, token: &Token) -> Vec<PrincipalName> {
+        let mut creators = self.creator_chain(token);
+        creators.extend(self.provider_authors(token).into_iter().cloned());
+        creators.into_iter().filter(|creator| *creator != token.principal).collect()
+    }
+
     /// Everyone in a token's creator chain, under all their login names.
     pub(crate) fn controllers(&self, token: &Token) -> BTreeSet<PrincipalName> {
         self.with_all_logins(&self.creator_chain(token))
@@ -152,18 +155,6 @@ impl State {
         })
     }
 
-    /// Whether a token's holder could have logged in under this name. For a person at an identity provider, only the author of an
-    /// unconfirmed change could. For a workload, anyone who manages logins could.
-    pub(crate) fn may_log_in_as(&self, token: &Token, name: &PrincipalName) -> bool {
-        let is_author = |authors: &Vec<PrincipalName>| {
-            self.lineage_principals(token).into_iter().any(|own| authors.iter().any(|author| self.is_same_person(own, author)))
-        };
-        let Some(role) = self.issuer_of(name).filter(|issuer| issuer.is_interactive()) else {
-            return is_indirect_principal(name) && self.may_manage_logins(token);
-        };
-        self.unconfirmed_change(&Grantee::Issuer(role.name.clone())).is_some_and(|change| is_author(&change.authors))
-    }
-
     /// Whether any of a token's rules allows managing logins, ignoring conditions and deny rules.
     pub(crate) fn may_manage_logins(&self, token: &Token) -> bool {
         if token.is_scoped() {
@@ -182,7 +173,7 @@ fn is_root(name: &PrincipalName) -> bool {
 }
 
 /// Whether this is a machine, certificate, JWT or pipeline principal, for which the state cannot tell which person logs in.
-pub(crate) fn is_indirect_principal(principal: &PrincipalName) -> bool {
+fn is_indirect_principal(principal: &PrincipalName) -> bool {
     ["machine/", "cert/", "jwt/", PRINCIPAL_PREFIX].iter().any(|prefix| principal.as_str().starts_with(prefix))
 }
 

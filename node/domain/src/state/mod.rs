@@ -77,6 +77,7 @@ pub use held_items::UsedMachine;
 pub(crate) use lifecycle::person_keys;
 pub use listing::ListFilter;
 pub use loader::StateLoader;
+pub(crate) use people::Likeness;
 pub use people::{Duplicate, FoundPerson, ListedPerson, NameMatch, PersonStatus};
 pub use receipts::{Receipt, ReceiptVersions, Receipts};
 pub use rows::{LoadStateError, StateRow};

@@ -1,18 +1,15 @@
 //! Counts the approvals of promotions, change requests and emergency rotations. An approval is valid only while its principal
 //! could still give it.
 
-use super::alerts;
 use crate::decide::RequestContext;
 use crate::decide::two_person::next_login;
-use crate::event::Event;
-use crate::guard::{AlertKind, Promotion, Severity};
+use crate::guard::Promotion;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
-use crate::policy::{Capability, ROOT};
+use crate::policy::Capability;
 use crate::rejection::{Reason, Rejection};
 use crate::rotation::Emergency;
 use crate::state::State;
 use crate::token::Token;
-use std::collections::BTreeSet;
 
 /// The approvers of a promotion, change request or emergency rotation.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,52 +57,6 @@ impl RequestContext<'_> {
             plan.id,
             self.state.approvals_needed(plan),
         )
-    }
-
-    /// Returns an alert if one person may have both requested and approved `what`, or approved it twice, under different names.
-    /// That is not rejected, because an administrator may have created the tokens for two people.
-    pub(in crate::decide) fn same_person_alert(
-        &self,
-        kind: AlertKind,
-        what: &str,
-        requester: &PrincipalName,
-        creators: &[PrincipalName],
-        approved_by: &[PrincipalName],
-    ) -> Option<Event> {
-        let who = &self.token.principal;
-        let approved_too = |other: &PrincipalName| {
-            let tokens = self.state.tokens_of(other);
-            let creators: Vec<_> = tokens.flat_map(|token| self.state.lineage_principals(token)).cloned().collect();
-            Some(format!("{other} and {who} approved {what}, and {}", self.why_same_creator(&creators)?))
-        };
-        let requested_too =
-            self.why_same_creator(creators).map(|why| format!("{requester} asked for {what}, {who} approved it, and {why}"));
-        let text = requested_too.or_else(|| approved_by.iter().filter(|other| *other != who).find_map(approved_too))?;
-        alerts::alert(
-            self.state,
-            kind,
-            Severity::Warning,
-            who.as_str(),
-            format!("{text}: check that they are two different people"),
-        )
-    }
-
-    /// Explains why the caller may be the same person as the holder of a token created by `creators`.
-    fn why_same_creator(&self, creators: &[PrincipalName]) -> Option<String> {
-        let all_names = |name: &PrincipalName| self.state.areas.entities.all_logins_of(name);
-        let creators: BTreeSet<_> = creators.iter().flat_map(all_names).collect();
-        let lineage = || self.state.lineage(self.token);
-        let ancestors = lineage().skip(1).filter(|creator| !self.state.has_root(creator)).map(|creator| &creator.principal);
-        // An orphan token has no parent. Only its attributes show that another token created it.
-        let has_creators = |token: &&Token| {
-            self.state.identity.token_attributes(&token.accessor).is_some_and(|attributes| !attributes.makers.is_empty())
-        };
-        let recorded_creators =
-            lineage().filter(has_creators).map(|token| &token.created_by).filter(|creator| creator.as_str() != ROOT);
-        ancestors
-            .chain(recorded_creators)
-            .find(|creator| creators.contains(*creator))
-            .map(|creator| format!("{creator} created the tokens of both"))
     }
 }
 

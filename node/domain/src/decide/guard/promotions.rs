@@ -44,7 +44,7 @@ impl RequestContext<'_> {
         let to = plan.to.clone();
         let comparisons = self.comparison_records(&plan);
         let mut events = vec![Event::Guard(GuardEvent::PromotionPlanned { plan: Box::new(plan) })];
-        let creators = self.token_creators();
+        let creators = self.state.recorded_creators(self.token);
         if !creators.is_empty() {
             // Recorded now, because the requester's token may be gone by the time of approval.
             events.push(Event::Guard(GuardEvent::PromotionMakersNoted { promotion: id, to, makers: creators }));
@@ -115,8 +115,6 @@ impl RequestContext<'_> {
         if self.state.approvals(plan, self.context.stamp).valid.len() + 1 == self.state.approvals_needed(plan) as usize {
             events.extend(alerts::approval_outcome(self.state, "promote", id, &plan.requested_by, "approved", Some(who), ""));
         }
-        let what = format!("promotion {id} to {}", plan.to);
-        events.extend(self.same_person_alert(AlertKind::Promotion, &what, &plan.requested_by, creators, &plan.approved_by));
         Ok((events, CommandReply::Done))
     }
 

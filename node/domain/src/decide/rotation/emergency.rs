@@ -63,7 +63,7 @@ impl RequestContext<'_> {
             paths: paths.map(|(path, _)| path).collect(),
             reason: reason.to_owned(),
             asked_by: self.token.principal.clone(),
-            makers: self.token_creators(),
+            makers: self.state.recorded_creators(self.token),
             request: self.context.request,
             asked: self.context.stamp,
             approved_by: Vec::new(),
@@ -127,15 +127,7 @@ impl RequestContext<'_> {
             });
         }
         let approved = RotationEvent::EmergencyApproved { environment: environment.clone(), emergency: id, is_enough };
-        let what = format!("emergency {id} in {environment}");
-        let warning = self.same_person_alert(
-            AlertKind::Rotation,
-            &what,
-            &emergency.asked_by,
-            emergency.makers.as_slice(),
-            &emergency.approved_by,
-        );
-        let approved = std::iter::once(Event::Rotation(approved)).chain(warning);
+        let approved = std::iter::once(Event::Rotation(approved));
         if !is_enough {
             return Ok((approved.collect(), CommandReply::Done));
         }

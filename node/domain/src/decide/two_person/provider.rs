@@ -42,41 +42,14 @@ impl State {
         self.provider_changes_behind(token).into_iter().flat_map(|change| &change.authors).collect()
     }
 
-    /// Why a provider change ties the holder of `token` to another participant. `creators` is the creator chain of that
-    /// participant's token.
-    pub(super) fn why_tied_by_provider(
-        &self,
-        token: &Token,
-        other: &PrincipalName,
-        creators: &[PrincipalName],
-    ) -> Option<String> {
-        let is_author =
-            |change: &ProviderChange, name: &PrincipalName| change.authors.iter().any(|by| self.is_same_person(by, name));
-        let other_change = Grantee::from_principal(other).and_then(|role| self.unconfirmed_change(&role));
-        // A team that has set up no approvals trusts its unrestricted administrators.
-        let is_behind_both = |change: &ProviderChange| {
-            let users = self.person(other).with_ancestors(creators).possible_users();
-            let mut behind = users.iter().chain(other_change.into_iter().flat_map(|other_change| &other_change.authors));
-            (!change.is_by_unrestricted || self.requires_approvals()) && behind.any(|name| is_author(change, name))
-        };
-        let own =
-            self.provider_changes_behind(token).into_iter().find(|change| is_author(change, other) || is_behind_both(change));
-        let change = own.or_else(|| other_change.filter(|change| is_author(change, &token.principal)))?;
-        Some(format!("you and {} count as one person, because {}", self.label(other), self.explain_provider_change(change)))
-    }
-
     /// Explains who made the change, and how logins become independent of its authors again.
     pub(crate) fn explain_provider_change(&self, change: &ProviderChange) -> String {
+        format!("{}. {}", self.describe_provider_change(change), provider_remedy(change))
+    }
+
+    pub(super) fn describe_provider_change(&self, change: &ProviderChange) -> String {
         let authors = change.authors.iter().map(|name| self.label(name)).collect::<Vec<_>>().join(" or ");
-        let role = if let Grantee::Issuer(name) = &change.role { name.to_string() } else { change.role.to_string() };
-        let advice = if change.undone.is_some() {
-            "Those settings were replaced: log in again".to_owned()
-        } else {
-            format!(
-                "Run `holdfast issuer confirm {role} --propose`, and ask an approver who logged in before that, or in another way"
-            )
-        };
-        format!("{authors} changed who can log in through {role}. {advice}")
+        format!("{authors} changed who can log in through {}", role_name(change))
     }
 
     /// The warning for an administrator who has configured this auth mount, if it has an unconfirmed change and the cluster uses
@@ -105,9 +78,17 @@ impl State {
             || self.rotation.environments().any(|(_, rotation)| rotation.approvals > 0)
             || self.environments().any(|env| self.guard.settings.get(&env.metadata.name).approvals > limits::APPROVALS_DEFAULT)
     }
+}
 
-    /// Whether both are logins of one entity, or likely duplicates.
-    pub(crate) fn is_same_person(&self, one: &PrincipalName, other: &PrincipalName) -> bool {
-        self.areas.entities.all_logins_of(one).iter().any(|own| own == other || self.duplicate_reason(own, other).is_some())
+/// How logins become independent of the authors of a change again.
+pub(super) fn provider_remedy(change: &ProviderChange) -> String {
+    if change.undone.is_some() {
+        return "Those settings were replaced: log in again".to_owned();
     }
+    let role = role_name(change);
+    format!("Run `holdfast issuer confirm {role} --propose`, and ask an approver who logged in before that, or in another way")
+}
+
+fn role_name(change: &ProviderChange) -> String {
+    if let Grantee::Issuer(name) = &change.role { name.to_string() } else { change.role.to_string() }
 }

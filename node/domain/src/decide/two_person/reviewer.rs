@@ -3,8 +3,9 @@
 //! An invitation is no tie here, unlike for approvals: otherwise nobody could review the administrator who invited everyone. The
 //! decision records it instead.
 
+use super::control::Party;
 use super::is_root;
-use super::workload_ties::Participant;
+use super::table::Purpose;
 use crate::areas::reviews::{ReviewOutcome, ReviewSubject, SubjectKind};
 use crate::decide::RequestContext;
 use crate::identity::LoginSource;
@@ -19,8 +20,9 @@ impl RequestContext<'_> {
         if is_root(name) || state.workload_named(name).is_some() || state.workload_of(self.token).is_some() {
             return Some("a review needs a person's own login: run `holdfast login`".to_owned());
         }
-        if let Some(why) = Participant::with_token(state, self.token).why_among(&subject.logins) {
-            return Some(format!("nobody reviews their own access, and {why}. Ask another reviewer"));
+        let caller = Party::holding(self.token);
+        if let Some(tie) = subject.logins.iter().find_map(|login| state.tie(Purpose::AccessReview, caller, Party::named(login))) {
+            return Some(format!("nobody reviews their own access, and {}", state.explain_tie(&tie, ". Ask another reviewer")));
         }
         (outcome == ReviewOutcome::Keep && self.has_created(subject))
             .then(|| "you created it, so its access is yours too. Ask another reviewer".to_owned())
@@ -28,7 +30,7 @@ impl RequestContext<'_> {
 
     /// Whether the subject created the caller's login, and nobody has confirmed that they are two people.
     pub(crate) fn was_invited_by(&self, subject: &ReviewSubject) -> bool {
-        !self.state.person(&self.token.principal).possible_users().is_disjoint(&subject.logins)
+        !self.state.possible_holders(Party::named(&self.token.principal)).is_disjoint(&subject.logins)
     }
 
     /// Whether the caller created a machine, or all tokens of a token holder. Others may have credentials for it too, but excluding

@@ -1,92 +1,108 @@
-//! Finds and explains a tie between an approver and the other participants of a request.
+//! Compares the controllers of two parties with the table of ties.
 
-use super::ApprovalRequest;
-use crate::decide::RequestContext;
-use crate::identity::LoginSource;
+use super::control::{Control, Controller, Party};
+use super::is_root;
+use super::table::{Link, Meeting, Purpose, Row};
 use crate::ids::{PrincipalName, Stamp};
+use crate::state::{Likeness, State};
+use crate::token::Token;
 
-impl RequestContext<'_> {
-    /// Why one person may control both the caller and the requester or an earlier approver.
-    pub(super) fn why_tied(&self, request: &ApprovalRequest<'_>) -> Option<String> {
-        let ApprovalRequest { kind, requested_by, creators: chain, created: requested_at, approved_by } = *request;
-        let participants = std::iter::once(requested_by).chain(approved_by);
-        let mut others = participants.filter(|other| **other != self.token.principal);
-        if let Some(why) = others.find_map(|other| self.state.why_tied_by_provider(self.token, other, chain)) {
-            return Some(why);
-        }
-        if let Some(why) = self.why_requester(kind.noun(), requested_by, chain) {
-            return Some(why + &self.how_to_confirm(requested_by, requested_at));
-        }
-        let state = self.state;
-        let now = self.context.stamp;
-        let caller = state.person(&self.token.principal).with_tokens(now);
-        // The requester's token may be gone by now.
-        let login_controllers = state.login_controllers(requested_by);
-        let requester = state
-            .person(requested_by)
-            .with_tokens(now)
-            .with_ancestors(chain.iter().filter(|name| !login_controllers.contains(*name)));
-        if let Some(why) = caller.why_same(&requester.since(requested_at)) {
-            let advice = self.how_to_confirm(requested_by, requested_at);
-            let requested_by = state.label(requested_by);
-            return Some(format!(
-                "you and the requester {requested_by} count as one person, because {why}: ask another approver{advice}"
-            ));
-        }
-        approved_by.iter().filter(|other| *other != caller.name).find_map(|other| {
-            let earlier = state.person(other).with_tokens(now).since(requested_at);
-            let why = caller.why_same_by_reset(&earlier).or_else(|| caller.why_duplicate_of(&earlier))?;
-            let other = state.label(other);
-            Some(format!("{other} has already approved it, and you count as one person, because {why}: ask another approver"))
-        })
+/// A way in which one person may control two parties.
+#[derive(Clone, Debug)]
+pub struct Tie {
+    /// The row of the table that makes it a tie.
+    pub row: &'static Row,
+    /// Who may act as the caller.
+    pub caller: Controller,
+    /// Who may act as the other party.
+    pub other: Controller,
+    /// Why both may be the same person. `None` if they meet in a workload.
+    pub(super) likeness: Option<Likeness>,
+}
+
+impl Tie {
+    /// Whether both parties are logins of one entity.
+    pub(crate) fn is_same_entity(&self) -> bool {
+        (self.caller.link, self.other.link) == (Link::Own, Link::Own) && self.likeness == Some(Likeness::Linked)
     }
 
-    /// Why the caller controls the token that requested `what`, or the requester controls the caller's.
-    fn why_requester(&self, what: &str, requested_by: &PrincipalName, creators: &[PrincipalName]) -> Option<String> {
-        let who = &self.token.principal;
-        // The requester may have created the caller's token under another name.
-        let is_requester = who == requested_by || self.state.areas.entities.all_logins_of(who).contains(requested_by);
-        if !is_requester && self.state.controllers(self.token).contains(requested_by) {
-            let requested_by = self.state.label(requested_by);
-            let who = self.state.label(who);
-            return Some(format!(
-                "{requested_by} requested it and also created the user or token of {who}, so both count as one person. Ask an approver whose \
-                 login {requested_by} did not create"
-            ));
-        }
-        if is_requester {
-            return Some(format!("the requester of {what} cannot approve it: another principal must"));
-        }
-        let all_names = self.state.areas.entities.all_logins_of(who);
-        if creators.iter().any(|creator| all_names.contains(creator)) {
-            return Some(format!("the creator of the token that requested {what} cannot approve it: another principal must"));
-        }
-        let controls_login =
-            !self.holds_root() && creators.iter().chain([requested_by]).any(|name| self.state.may_log_in_as(self.token, name));
-        controls_login.then(|| {
-            "it was requested through a machine, issuer or certificate login that you control, so you cannot approve it: \
-             another principal must"
-                .to_owned()
-        })
+    /// Whether one party is the other, or has created it.
+    pub(super) fn is_by_creation(&self) -> bool {
+        let links = [self.caller.link, self.other.link];
+        matches!(links, [Link::Own, Link::Own | Link::Created] | [Link::Created, Link::Own])
+            && self.likeness == Some(Likeness::Linked)
+    }
+}
+
+impl State {
+    /// The first tie that counts for this purpose. `None` if the parties are different people.
+    #[must_use]
+    pub fn tie(&self, purpose: Purpose, caller: Party<'_>, other: Party<'_>) -> Option<Tie> {
+        self.ties(purpose, caller, other).into_iter().next()
     }
 
-    /// Returns advice on how to confirm that the caller and the requester are two people, if one invited the other or reset their
-    /// credentials. Empty if they are linked in another way.
-    fn how_to_confirm(&self, requester: &PrincipalName, requested_at: Stamp) -> String {
-        let state = self.state;
-        let own = &self.token.principal;
-        let depends = |(user, on): &(&PrincipalName, &PrincipalName)| {
-            matches!(state.identity.login_source(user), Some(LoginSource::User(_)))
-                && !state.areas.entities.all_logins_of(user).contains(*on)
-                && state.person(user).possible_users().contains(*on)
+    /// Every tie that counts for this purpose, in the order of the table.
+    #[must_use]
+    pub fn ties(&self, purpose: Purpose, caller: Party<'_>, other: Party<'_>) -> Vec<Tie> {
+        let controls = [self.control(caller), self.control(other)];
+        let mut ties = Vec::new();
+        for row in purpose.rows() {
+            for one in controls[0].controllers.iter().filter(|it| row.caller.contains(&it.link)) {
+                for two in controls[1].controllers.iter().filter(|it| row.other.contains(&it.link)) {
+                    ties.extend(self.meet(purpose, row, &controls, [one, two]));
+                }
+            }
+        }
+        ties
+    }
+
+    /// Whether two names count as one person, by their logins or their valid tokens.
+    pub(crate) fn are_one_person(&self, one: &PrincipalName, other: &PrincipalName, now: Stamp) -> bool {
+        self.tie(Purpose::Headcount, Party::named(one).with_tokens(now), Party::named(other).with_tokens(now)).is_some()
+    }
+
+    /// Whether the holder of a token may decide that these logins belong to different people: a person who controls neither.
+    pub(crate) fn is_impartial(&self, token: &Token, logins: [&PrincipalName; 2]) -> bool {
+        let is_free = |login: &PrincipalName| self.tie(Purpose::Separation, Party::holding(token), Party::named(login)).is_none();
+        self.workload_of(token).is_none() && logins.into_iter().all(is_free)
+    }
+
+    fn meet(&self, purpose: Purpose, row: &'static Row, controls: &[Control<'_>; 2], pair: [&Controller; 2]) -> Option<Tie> {
+        let [caller, other] = pair;
+        let is_direct = caller.link == Link::Own || other.link == Link::Own;
+        // What the root token does ties nobody to a third party.
+        if !is_direct && pair.iter().any(|it| is_root(&it.name)) {
+            return None;
+        }
+        // A login from which both parties derive is a common creator, no matter who reset it.
+        let is_reset = |it: &&Controller| matches!(it.link, Link::Reset | Link::ResetOthers);
+        let is_common = !is_direct && caller.over == other.over && pair.iter().any(is_reset);
+        if is_common && row.meeting == Meeting::Person && purpose != Purpose::Administration {
+            return None;
+        }
+        let likeness = match row.meeting {
+            Meeting::Person => Some(self.likeness(&caller.name, &other.name)?),
+            Meeting::Workload => {
+                let is_run =
+                    |side: usize| self.workload_named(&pair[side].name).is_some() && !controls[side].is_admitted(pair[side]);
+                let may_run = |side: usize| is_run(side) || self.manages_logins(&pair[side].name);
+                if !((is_run(0) && may_run(1)) || (is_run(1) && may_run(0))) {
+                    return None;
+                }
+                None
+            }
         };
-        let tied = [(own, requester), (requester, own)].into_iter().find(depends);
-        if tied.is_none() && own != requester && state.confirmed_at(requester).is_some_and(|confirmed| requested_at < confirmed) {
-            let requester = state.label(requester);
-            return format!(". The request is older than the confirmation of {requester}, who can cancel and repeat it");
-        }
-        tied.map_or_default(|(user, _)| {
-            format!(". If you are two people, have that confirmed for later requests: `holdfast user confirm {user} --propose`")
+        Some(Tie { row, caller: caller.clone(), other: other.clone(), likeness })
+    }
+
+    /// Whether someone manages logins, with this name or a personal login that is or was linked to it. Root is trusted.
+    pub(super) fn manages_logins(&self, name: &PrincipalName) -> bool {
+        let manages = |token: &Token| !self.has_root(token) && self.may_manage_logins(token);
+        let linked = self.areas.entities.all_logins_of(name);
+        let former = self.areas.people.splits().filter(|login| self.is_same_person(login, name));
+        linked.iter().chain(former).filter(|login| *login == name || self.workload_named(login).is_none()).any(|login| {
+            self.next_login_token(login).is_some_and(|token| manages(&token))
+                || self.tokens_of(login).any(|token| token.is_valid_at(self.stamp()) && manages(token))
         })
     }
 }

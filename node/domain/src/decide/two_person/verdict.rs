@@ -3,7 +3,9 @@
 //! The approver must be independent of the other participants, and must be a person, the root token or an admitted workload.
 //! Whether a policy allows the approval is a separate question, which each kind answers first.
 
-use super::workload_ties::Participant;
+use super::control::Party;
+use super::table::Purpose;
+use super::ties::Tie;
 use crate::areas::administration::{AdminRequest, AdmissionSource, Workload};
 use crate::areas::changes::{Change, ChangeRequest};
 use crate::decide::RequestContext;
@@ -104,29 +106,47 @@ impl ApprovalKind<'_> {
 impl RequestContext<'_> {
     /// Checks that the caller's approval of a request counts.
     pub(crate) fn check_approval(&self, request: &ApprovalRequest<'_>) -> Result<(), ApprovalRefusal> {
-        let state = self.state;
-        let who = &self.token.principal;
-        let now = self.context.stamp;
-        let ApprovalRequest { kind, requested_by, creators, created, approved_by } = *request;
-        let untied = |why: Option<String>| why.map_or(Ok(()), |why| Err(ApprovalRefusal::Tied(why)));
-        if state.has_outlived_approval(self.token) {
+        if self.state.has_outlived_approval(self.token) {
             return Err(ApprovalRefusal::PolicyLost);
         }
-        untied(self.why_tied(request))?;
-        if let ApprovalKind::Change(request) = kind
-            && let Change::Admin(change) = &request.change
-        {
-            untied(
-                admin::why_dependent(state, change, request, who, now).map(|why| format!("{why}: ask another administrator")),
-            )?;
+        if let Some(why) = self.why_not_independent(request) {
+            return Err(ApprovalRefusal::Tied(why));
         }
-        state.check_approver_login(self.token, kind.assurance())?;
-        let approver = Participant::with_token(state, self.token);
-        // A second approval by the same person is not a refusal. Each kind reports it as a repetition.
-        let earlier = approved_by.iter().filter(|other| !state.are_one_person(who, other, now));
-        let mut others = std::iter::once(Participant::requester(state, requested_by, creators, Some(created)))
-            .chain(earlier.map(|other| Participant::approver(state, other, Some(created))));
-        untied(others.find_map(|other| approver.why_tied(&other)))
+        self.state.check_approver_login(self.token, request.kind.assurance())
+    }
+
+    /// The refusal for a caller who is tied to the requester, to an earlier approver, or to the subject of an administrative change.
+    pub(super) fn why_not_independent(&self, request: &ApprovalRequest<'_>) -> Option<String> {
+        const ASK: &str = ": ask another approver";
+        let state = self.state;
+        let now = self.context.stamp;
+        let ApprovalRequest { kind, requested_by, creators, created, approved_by } = *request;
+        let caller = Party::holding(self.token).with_tokens(now);
+        let requester = Party::requester(requested_by, creators).with_tokens(now).since(created).with_any_session();
+        if let Some(tie) = state.tie(Purpose::Approval, caller, requester) {
+            return Some(if tie.is_same_entity() {
+                format!("the requester of {} cannot approve it: another principal must", kind.noun())
+            } else {
+                let why = state.explain_tie(&tie, ASK);
+                format!("you and the requester {} count as one person, because {why}", state.label(requested_by))
+            });
+        }
+        for other in approved_by.iter().filter(|other| **other != self.token.principal) {
+            let ties =
+                state.ties(Purpose::Approval, caller, Party::named(other).with_tokens(now).since(created).with_any_session());
+            // A second approval by the same person is not a refusal. Each kind reports it as a repetition.
+            if let Some(tie) = ties.first().filter(|_| !ties.iter().all(Tie::is_by_creation)) {
+                let why = state.explain_tie(tie, ASK);
+                return Some(format!(
+                    "{} has already approved it, and you count as one person, because {why}",
+                    state.label(other)
+                ));
+            }
+        }
+        let ApprovalKind::Change(request @ ChangeRequest { change: Change::Admin(change), .. }) = kind else { return None };
+        let tie = admin::tie(state, &change.request, request, &self.token.principal, now)?;
+        let why = state.explain_tie(&tie, ": ask another administrator");
+        Some(format!("{} cannot vouch for {}, because {why}", state.label(&self.token.principal), change.request.subject()))
     }
 
     /// Explains a failed lookup of the request `subject`, if the caller cannot see it because they have lost their policy for
@@ -165,13 +185,7 @@ impl State {
         let is_admitted = |token: &Token| self.check_approver_login(token, Assurance::Basic).is_ok();
         let has_login = self.recorded_login(who, now).is_some_and(|token| is_admitted(&token))
             || self.tokens_of(who).any(|token| self.is_active_at(token, now) && is_admitted(token));
-        has_login && self.why_tied_by_name(who, requested_by).is_none()
-    }
-
-    /// Why one person may control the logins of both an approver and a requester.
-    pub(crate) fn why_tied_by_name(&self, approver: &PrincipalName, requester: &PrincipalName) -> Option<String> {
-        let why = self.person(approver).why_same(&self.person(requester));
-        why.or_else(|| Participant::approver(self, approver, None).why_tied(&Participant::requester(self, requester, &[], None)))
+        has_login && self.tie(Purpose::Approval, Party::named(who), Party::requester(requested_by, &[])).is_none()
     }
 
     /// A token that the root token issued needs no admission. It has one only if someone has widened its policies since.

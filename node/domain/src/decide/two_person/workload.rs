@@ -98,6 +98,10 @@ impl State {
         Workload::from_principal(name).filter(|_| !self.issuer_of(name).is_some_and(Issuer::is_interactive))
     }
 
+    pub(crate) fn is_workload(&self, name: &PrincipalName) -> bool {
+        self.workload_named(name).is_some()
+    }
+
     /// All machines, roles and pipelines.
     pub(super) fn workloads(&self) -> impl Iterator<Item = Workload> {
         let machines = self.identity.machines().map(|machine| Workload::Machine(machine.name.clone()));

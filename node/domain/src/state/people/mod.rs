@@ -6,6 +6,7 @@ mod duplicates;
 mod fingerprint;
 mod groups;
 mod labels;
+mod likeness;
 mod names;
 mod participants;
 mod providers;
@@ -14,4 +15,5 @@ mod subjects;
 
 pub use directory::{ListedPerson, PersonStatus};
 pub use duplicates::Duplicate;
+pub(crate) use likeness::Likeness;
 pub use resolver::{FoundPerson, NameMatch};

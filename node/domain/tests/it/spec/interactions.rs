@@ -181,8 +181,8 @@ fn a_requester_cannot_approve_with_a_token_they_created_under_another_name() {
     let id = newest_plan(&world);
     world.token_for("ana", "zoe", vec![policy("of-ana")], 0);
     world.when("zoe", approve(id)).then_denies(&format!(
-        "zoe may not approve promotion {id} in production: ana requested it and also created the user or token of zoe, so both count as one \
-         person. Ask an approver whose login ana did not create"
+        "zoe may not approve promotion {id} in production: you and the requester ana count as one person, because ana may hold a token \
+         of zoe: ask another approver"
     ));
 }
 

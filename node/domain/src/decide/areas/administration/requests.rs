@@ -6,7 +6,7 @@ use crate::areas::administration::{AdminChange, AdminRequest, Grantee};
 use crate::areas::changes::ChangeRequest;
 use crate::decide::areas::people;
 use crate::decide::checks;
-use crate::decide::two_person::next_login;
+use crate::decide::two_person::{Meeting, Party, Purpose, Tie, next_login};
 use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
 use crate::identity::user_principal;
@@ -85,7 +85,7 @@ pub(in crate::decide) fn could_approve(
         confirmation::may_approve(state, &change.request, token)
             || needs.iter().all(|(capability, subject)| state.token_could(token, *capability, None, subject))
     };
-    has_token(state, who, now, may) && why_dependent(state, change, request, who, now).is_none()
+    has_token(state, who, now, may) && tie(state, &change.request, request, who, now).is_none()
 }
 
 pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Result<(), Rejection> {
@@ -130,23 +130,18 @@ fn approver_permissions(change: &AdminChange) -> Vec<(Capability, String)> {
     needs
 }
 
-/// Returns why an approver is not independent enough for an administrative change, although they are not the requester.
-pub(in crate::decide) fn why_dependent(
+/// The tie that keeps someone from approving an administrative change, beyond those of every approval.
+pub(in crate::decide) fn tie(
     state: &State,
-    change: &AdminChange,
+    change: &AdminRequest,
     request: &ChangeRequest,
     approver: &PrincipalName,
     now: Stamp,
-) -> Option<String> {
-    let person = state.person(approver).with_tokens(now);
-    let mut requester_side =
-        state.person(&request.requested_by).with_ancestors(&request.makers).since(request.created).possible_users();
-    for name in confirmation::parties(state, &change.request, approver) {
-        let party = state.person(&name);
-        if let Some(why) = party.why_same(&person) {
-            return Some(format!("{} cannot vouch for {}, because {why}", state.label(approver), change.request.subject()));
-        }
-        requester_side.extend(party.possible_users());
+) -> Option<Tie> {
+    let caller = Party::named(approver).with_tokens(now);
+    let parties = confirmation::parties(state, change, approver);
+    if let Some(tie) = parties.iter().find_map(|party| state.tie(Purpose::Headcount, caller, Party::named(party))) {
+        return Some(tie);
     }
     // Other kinds of approval accept a requester and an approver who have a common creator. Here, that creator could use the two
     // logins to grant themselves any policy. That is harmless only if the creator is unrestricted anyway (or was, before being
@@ -161,21 +156,13 @@ pub(in crate::decide) fn why_dependent(
     if has_nothing_to_gain(approver) && !stored.any(has_other_creator) {
         return None;
     }
-    let is_harmless = |name: &PrincipalName| state.areas.entities.all_logins_of(name).iter().any(has_nothing_to_gain);
-    if let Some(common) = person.possible_users().iter().find(|name| requester_side.contains(*name) && !is_harmless(name)) {
-        return Some(format!("{} created or reset the logins on both sides of this request", state.label(common)));
-    }
-    // For an approver with an interactive login, the general two-person rule already checks who controlled the identity provider
-    // at the time of that login.
-    if state.issuer_of(approver).is_some_and(|role| role.is_interactive()) {
-        return None;
-    }
-    let controls =
-        |name: &&PrincipalName| !is_harmless(name) && has_token(state, name, now, |token| state.may_log_in_as(token, approver));
-    requester_side
-        .iter()
-        .find(controls)
-        .map(|name| format!("{} controls who can log in as {}", state.label(name), state.label(approver)))
+    let requester = Party::requester(&request.requested_by, &request.makers).since(request.created).with_any_creators_token();
+    let sides = std::iter::once(requester).chain(parties.iter().map(Party::named));
+    let mut ties = sides.flat_map(|side| state.ties(Purpose::Administration, caller.without_admission(), side));
+    ties.find(|tie| {
+        (tie.row.meeting == Meeting::Person || state.is_workload(approver))
+            && !state.areas.entities.all_logins_of(&tie.other.name).iter().any(has_nothing_to_gain)
+    })
 }
 
 /// Whether the next login of `who`, or a valid token of theirs, passes the test.

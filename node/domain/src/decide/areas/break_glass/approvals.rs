@@ -4,7 +4,7 @@ use super::{alerts, check_status, cleanup, groups, parse_line, people, readiness
 use crate::areas::break_glass::{Approval, Approver, ClosureKind, Incident, Signature, Status, Step};
 use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{Approvers, CommandReply, DecideResult, RequestContext};
-use crate::guard::{AlertKind, Severity};
+use crate::guard::Severity;
 use crate::ids::{PrincipalName, Stamp};
 use crate::rejection::Rejection;
 use crate::state::State;
@@ -70,8 +70,7 @@ pub(super) fn approve(
     if signature.is_none() && request.profile.require_signature {
         return Err(people::denial(ctx, "approve", incident, "the profile requires an SSH signature: sign the request's text"));
     }
-    let earlier: Vec<PrincipalName> = state.valid_approvals(incident, now).into_iter().cloned().collect();
-    let count = earlier.len() + 1;
+    let count = state.valid_approvals(incident, now).len() + 1;
     let needed = request.profile.approvals as usize;
     let id = request.id;
     let is_enough = count >= needed;
@@ -84,8 +83,6 @@ pub(super) fn approve(
     let approval = Approval { by: who.clone(), at: now, comment, mfa: ctx.token.mfa, signature: signature.cloned() };
     let mut events = vec![step_event(id, Step::Approved { approval, is_enough })];
     events.extend(alerts::request_alert(state, request, Severity::Warning, &format!("approved by {who}"), &text));
-    let what = format!("break-glass request {id}");
-    events.extend(ctx.same_person_alert(AlertKind::BreakGlass, &what, &request.requester, &request.makers, &earlier));
     Ok((events, CommandReply::Done))
 }
 

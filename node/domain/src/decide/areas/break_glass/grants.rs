@@ -6,6 +6,7 @@ use super::{alerts, check_status, cleanup, groups, people, readiness, requests, 
 use crate::areas::break_glass::{Closure, ClosureKind, Effect, Grant, Incident, RequestKind, Review, Status, Step};
 use crate::decide::characters::is_hidden;
 use crate::decide::identity::admit;
+use crate::decide::two_person::{Party, Purpose};
 use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::guard::Severity;
 use crate::ids::{Accessor, PrincipalName, TokenHash};
@@ -154,10 +155,8 @@ fn why_not_reviewer(ctx: &RequestContext<'_>, incident: &Incident) -> Option<&'s
     let is_requester = match request.kind {
         RequestKind::Root => state.lineage(token).any(|token| is_from_root_token(ctx, incident, token.accessor)),
         _ => {
-            let reviewer = state.person(who).with_ancestors(state.lineage_principals(token));
-            let requester = state.person(&request.requester);
-            state.controllers(token).contains(&request.requester)
-                || reviewer.why_same_by_reset(&requester.since(request.requested)).is_some()
+            let requester = Party::named(&request.requester).since(request.requested);
+            state.tie(Purpose::IncidentReview, Party::holding(token), requester).is_some()
         }
     };
     let is_named = profile.all_reviewers().contains(&who) && readiness::is_present(state, profile, who);

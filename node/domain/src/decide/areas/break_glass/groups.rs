@@ -7,11 +7,10 @@
 use super::readiness;
 use crate::areas::break_glass::{Approver, Profile};
 use crate::areas::entities::is_group_reference;
-use crate::decide::SYSTEM_PRINCIPAL;
+use crate::decide::two_person::{Party, Purpose};
 use crate::identity::LoginSource;
 use crate::ids::PrincipalName;
 use crate::limits;
-use crate::policy::ROOT;
 use crate::state::State;
 use std::collections::BTreeSet;
 
@@ -52,7 +51,7 @@ pub(super) fn members(state: &State, profile: &Profile, entry: &PrincipalName) -
 /// Whether a login may review a request of `requester` as a member of a group.
 pub(super) fn reviews_as_member(state: &State, profile: &Profile, who: &PrincipalName, requester: &PrincipalName) -> bool {
     is_deciding_member(state, profile, profile.all_reviewers().into_iter(), who)
-        && controllers(state, who).is_disjoint(&controllers(state, requester))
+        && state.tie(Purpose::GroupMember, Party::named(who), Party::named(requester)).is_none()
 }
 
 /// Why one person may control both an approver who is only a member of a group, and another participant. `None` for a named approver.
@@ -60,27 +59,15 @@ pub(super) fn why_tied(state: &State, profile: &Profile, approver: &PrincipalNam
     if profile.approver(approver).is_some() {
         return None;
     }
-    let own = controllers(state, approver);
-    let common = controllers(state, other).into_iter().find(|name| own.contains(name))?;
+    let tie = state.tie(Purpose::GroupMember, Party::named(approver), Party::named(other))?;
     let member = state.label(approver);
-    Some(format!(
-        "{member} approves as a member of a group, and {} may control both that login and {}. Name {member} in the profile, or \
-         confirm the login with `holdfast user confirm`",
-        state.label(&common),
-        state.label(other)
-    ))
+    let why = state.explain_tie(&tie, &format!(": name {member} in the profile"));
+    Some(format!("{member} approves as a member of a group, and counts as one person with {}, because {why}", state.label(other)))
 }
 
 /// Like `why_tied`, for two approvers of whom either may be only a member.
 pub(super) fn why_approvers_tied(state: &State, profile: &Profile, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
     why_tied(state, profile, one, other).or_else(|| why_tied(state, profile, other, one))
-}
-
-/// Everyone who may be able to act as this login, including its owner. What the root token does ties nobody.
-fn controllers(state: &State, who: &PrincipalName) -> BTreeSet<PrincipalName> {
-    let mut all = state.person(who).possible_users();
-    all.retain(|name| ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
-    all
 }
 
 /// Why a group of the profile matches nobody.

@@ -5,6 +5,7 @@ use super::groups;
 use crate::areas::administration::Grantee;
 use crate::areas::break_glass::{Approver, Profile, Requester};
 use crate::areas::entities::is_group_reference;
+use crate::decide::two_person::{Party, Purpose};
 use crate::identity::{Issuer, LoginSource, user_principal};
 use crate::ids::{PrincipalName, RoleName};
 use crate::limits;
@@ -217,16 +218,13 @@ fn why_no_second_factor(state: &State, name: &PrincipalName) -> Option<String> {
 
 /// Returns the reason why the approver and the requester may be the same person, or `None` if they are independent.
 fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalName) -> Option<String> {
-    if state.areas.entities.all_logins_of(requester).contains(approver) {
-        return Some(format!("{} is the requester", state.label(approver)));
-    }
-    let controls_login = || {
-        let token = state.next_login_token(approver).filter(|token| !state.has_root(token))?;
-        let approver = state.label(approver);
-        let label = state.label(requester);
-        state.may_log_in_as(&token, requester).then(|| format!("{approver} manages the identity provider's role of {label}"))
-    };
-    controls_login().or_else(|| state.why_tied_by_name(approver, requester))
+    let tie = state.tie(Purpose::Approval, Party::named(approver), Party::requester(requester, &[]).with_any_session())?;
+    let approver = state.label(approver);
+    Some(if tie.is_same_entity() {
+        format!("{approver} is the requester")
+    } else {
+        format!("{approver} and {} count as one person, because {}", state.label(requester), state.explain_tie(&tie, ""))
+    })
 }
 
 /// Returns the requesters whom the profile names directly, the enabled users who hold one of its requester roles, and the

@@ -52,7 +52,7 @@ pub(super) fn create(
         kind,
         profile: profile.clone(),
         requester: who.clone(),
-        makers: ctx.token_creators(),
+        makers: ctx.state.recorded_creators(ctx.token),
         reason,
         ttl_ms,
         nonce,

@@ -28,7 +28,7 @@ pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, p
         change,
         reason: reason.to_owned(),
         requested_by: requester.clone(),
-        makers: ctx.token_creators(),
+        makers: ctx.state.recorded_creators(ctx.token),
         created: ctx.context.stamp,
         approved_by: Vec::new(),
         closure: None,
@@ -64,7 +64,6 @@ pub(super) fn approve(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Resu
     kinds::check_fresh(ctx.state, &request.change)?;
     let mut events = vec![to_event(ChangesEvent::Approved { request: RequestRef::to(request) })];
     events.extend(notify(ctx, request, "approved", "").filter(|_| lacks_one_approval(ctx, request)));
-    events.extend(ctx.same_person_alert(AlertKind::Governance, request.name().as_str(), requested_by, creators, approved_by));
     Ok(events)
 }
 

@@ -64,15 +64,10 @@ fn any_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
 
 /// Rejects a caller who may own either login, so that they cannot declare their own second login to be another person.
 fn check_impartial(ctx: &RequestContext<'_>, logins: [&PrincipalName; 2], subject: &str) -> Result<(), Rejection> {
-    let state = ctx.state;
-    let callers = state.controllers(ctx.token);
-    let is_caller =
-        |login: &&PrincipalName| callers.iter().any(|caller| caller == *login || state.duplicate_reason(caller, login).is_some());
-    let why = match logins.into_iter().find(is_caller) {
-        Some(own) => format!("{} could be using this token, so another administrator must decide", state.label(own)),
-        None if state.is_impartial(ctx.token, logins) => return Ok(()),
-        None => "either of them could be using this token, so another administrator must decide with their own login".to_owned(),
-    };
+    if ctx.state.is_impartial(ctx.token, logins) {
+        return Ok(());
+    }
+    let why = "either of them could be using this token, so another administrator must decide with their own login".to_owned();
     Err(Rejection::Denied {
         principal: ctx.token.principal.to_string(),
         capability: "separate".to_owned(),

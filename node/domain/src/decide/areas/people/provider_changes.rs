@@ -7,6 +7,7 @@ use super::to_event;
 use crate::areas::administration::Grantee;
 use crate::areas::people::{PeopleEvent, ProviderChange};
 use crate::decide::SYSTEM_PRINCIPAL;
+use crate::decide::two_person::Party;
 use crate::event::Event;
 use crate::identity::{IdentityEvent, Issuer};
 use crate::ids::{PrincipalName, Stamp};
@@ -118,7 +119,7 @@ fn record_of(
 ) -> Option<Event> {
     let stored = state.areas.people.provider_change(&role);
     let before = state.provider_fingerprint(&role);
-    let mut authors = state.person(&token.principal).with_ancestors(state.lineage_principals(token)).possible_users();
+    let mut authors = state.possible_holders(Party::holding(token));
     authors.extend(state.provider_authors(token).into_iter().cloned());
     authors.retain(|name| ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
     // Changes by the root token are trusted, as its password resets are.

@@ -189,8 +189,8 @@ fn with_zoe() -> World {
 fn the_creator_of_the_requesting_token_cannot_approve_even_after_it_is_revoked() {
     let expected = |id, who| {
         format!(
-            "{who} may not approve promotion {id} in production: the creator of the token that requested a promotion cannot \
-             approve it: another principal must"
+            "{who} may not approve promotion {id} in production: you and the requester zoe count as one person, because {who} may hold a \
+             token of zoe: ask another approver"
         )
     };
     let outcome = with_zoe().when("zoe", plan(&[("app/db", "app/db")]));
@@ -211,8 +211,8 @@ fn the_requester_cannot_approve_with_a_token_created_under_another_name() {
     let outcome = with_zoe().when("ana", plan(&[("app/db", "app/db")]));
     let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
     outcome.when("zoe", approve(id)).then_denies(&format!(
-        "zoe may not approve promotion {id} in production: ana requested it and also created the user or token of zoe, so both count as one \
-         person. Ask an approver whose login ana did not create"
+        "zoe may not approve promotion {id} in production: you and the requester ana count as one person, because ana may hold a token \
+         of zoe: ask another approver"
     ));
 }
 
@@ -236,8 +236,8 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
     let outcome = world.when("nobody", log_in).when("ana", plan(&[("app/db", "app/db")]));
     let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
     outcome.when("zed", approve(id)).then_denies_because(&format!(
-        "zed may not approve promotion {id} in production: ana requested it and also created the user or token of zed, so both count as one \
-         person. Ask an approver whose login ana did not create"
+        "zed may not approve promotion {id} in production: you and the requester ana count as one person, because ana created the login \
+         of zed: ask another approver. If they are two people, have that confirmed for later requests: `holdfast user confirm zed --propose`"
     ));
 }
 

@@ -87,13 +87,13 @@ fn an_administrator_cannot_approve_her_own_request_with_members_that_she_added()
 #[test]
 fn members_that_one_administrator_created_cannot_approve_for_each_other() {
     let world = planted(planted(with_profile(), "one", BEN), "asker", ANA).and(by("asker", request()));
-    world.when("one", approve()).then_fails_with("ida may control both");
+    world.when("one", approve()).then_fails_with("because ida created the login of");
 }
 
 #[test]
 fn members_that_one_administrator_created_give_one_approval() {
     let world = planted(planted(with_profile(), "one", BEN), "two", CAT).and(by("ana", request())).and(by("one", approve()));
-    let world = world.when("two", approve()).then_fails_with("ida may control both");
+    let world = world.when("two", approve()).then_fails_with("because ida created the login of");
     assert_eq!(valid_approvals(&world.and(by("cat", approve()))), 2);
 }
 

@@ -2,7 +2,7 @@
 //! that makes a request, and to one that was only a go-between, such as a CI job that reset a user. `person` has the ties between
 //! people's own logins.
 
-use super::is_root;
+use super::super::is_root;
 use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::state::State;
@@ -108,7 +108,7 @@ impl<'a> Participant<'a> {
 
 impl State {
     /// Whether the holder of a token may decide that these logins belong to different people: a person who controls neither.
-    pub(crate) fn is_impartial(&self, token: &Token, logins: [&PrincipalName; 2]) -> bool {
+    pub(crate) fn old_is_impartial(&self, token: &Token, logins: [&PrincipalName; 2]) -> bool {
         let caller = Participant::with_token(self, token);
         let own = caller.holders.union(&caller.inviters).cloned().collect();
         let logins: Names = logins.into_iter().cloned().collect();
@@ -137,12 +137,12 @@ impl State {
             (Some(workload), None) => (workload, other),
             (None, Some(workload)) => (workload, one),
         };
-        let manager = people.iter().find(|name| self.manages_logins(name))?;
+        let manager = people.iter().find(|name| self.old_manages_logins(name))?;
         Some(format!("{} manages logins, and so may have acted as {workload}", self.label(manager)))
     }
 
     /// Whether a person manages logins with any of their own, including those that they have unlinked. Root is trusted.
-    fn manages_logins(&self, name: &PrincipalName) -> bool {
+    fn old_manages_logins(&self, name: &PrincipalName) -> bool {
         let manages = |token: &Token| !self.has_root(token) && self.may_manage_logins(token);
         let linked = self.areas.entities.all_logins_of(name);
         let former = self.areas.people.splits().filter(|login| self.is_same_person(login, name));

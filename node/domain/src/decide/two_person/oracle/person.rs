@@ -4,8 +4,6 @@
 //! They are one person if they are logins of one entity or likely duplicates, if one created the other's login or token, or if
 //! a credential reset links them. A common creator is not enough: in most teams, one administrator has created every account.
 
-use super::is_root;
-use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
 use crate::state::State;
 use crate::token::Token;
@@ -29,68 +27,12 @@ impl State {
         Person { state: self, name, logins: [name].into(), controllers: self.creators(name), since: None }
     }
 
-    /// The principals who may have created this user indirectly, by using a login or token that they had created or reset.
-    pub(crate) fn created_under(&self, user: &PrincipalName) -> &[PrincipalName] {
-        self.areas.credentials.history(user).map(|history| history.created_under.as_slice()).unwrap_or_default()
-    }
-
-    /// Whether the token depends on no login, so that a new password does not revoke it.
-    pub(crate) fn outlives_resets(&self, token: &Token) -> bool {
-        !self.lineage(token).any(|token| token.login.is_auth_method())
-    }
-
     fn creators(&self, name: &PrincipalName) -> BTreeSet<PrincipalName> {
         let mut creators = self.login_controllers(name);
         let admission = self.workload_named(name).and_then(|workload| self.areas.administration.admission(&workload));
         let recorded = self.created_under(name).iter().chain(admission.into_iter().flat_map(|admission| &admission.creators));
         creators.extend(recorded.flat_map(|by| self.areas.entities.all_logins_of(by)));
         creators
-    }
-
-    /// Whether a user could be an administrator's second account: they were created or reset after the first folder was
-    /// protected, and nobody has confirmed them.
-    pub(super) fn needs_confirmation(&self, name: &PrincipalName) -> bool {
-        let Some(since) = self.areas.changes.protected_since() else { return false };
-        let is_reset = !self.resetters(name, None).is_empty()
-            && self.areas.credentials.history(name).is_some_and(|history| since < history.replaced);
-        is_reset || self.is_new_user(name)
-    }
-
-    /// Whether a user's inviter may have kept the login, to approve for a workload or token of their own. Users who existed at the
-    /// upgrade to admissions are exempt, so that they keep approving what they could.
-    pub(super) fn may_be_kept_by_inviter(&self, name: &PrincipalName) -> bool {
-        let Some(LoginSource::User(user)) = self.identity.login_source(name) else { return false };
-        self.is_new_user(name) && self.areas.administration.upgraded_at.is_none_or(|upgraded| upgraded < user.created)
-    }
-
-    /// Whether someone other than root created this user after the first folder was protected, and nobody has confirmed them.
-    fn is_new_user(&self, name: &PrincipalName) -> bool {
-        let Some(LoginSource::User(user)) = self.identity.login_source(name) else { return false };
-        self.areas.changes.protected_since().is_some_and(|since| since < user.created)
-            && !is_root(&user.created_by)
-            && self.confirmed_at(name).is_none()
-    }
-
-    /// Whether two names count as one person, by their logins or their valid tokens.
-    pub(crate) fn are_one_person(&self, one: &PrincipalName, other: &PrincipalName, now: Stamp) -> bool {
-        self.person(one).with_tokens(now).why_same(&self.person(other).with_tokens(now)).is_some()
-    }
-
-    /// The principals who may know a user's credentials because they reset them, now or at any time after `since`.
-    ///
-    /// `root` is excluded. It can change every approval rule anyway, and a reset by `root` is how a team makes a login
-    /// independent again.
-    #[must_use]
-    pub fn resetters<'a>(&'a self, user: &'a PrincipalName, since: Option<Stamp>) -> Vec<&'a PrincipalName> {
-        let mut names: Vec<_> = match self.areas.credentials.history(user) {
-            Some(history) if since.is_some_and(|since| since < history.replaced) => {
-                history.reset_by.iter().chain(&history.formerly).collect()
-            }
-            Some(history) => history.reset_by.iter().collect(),
-            None => self.areas.break_glass.password_setters(user).collect(),
-        };
-        names.retain(|name| *name != user && !is_root(name));
-        names
     }
 }
 
