@@ -11,6 +11,7 @@ use crate::batch::Decision;
 use crate::event::Event;
 use crate::ids::{PrincipalName, RequestId, Stamp};
 use crate::members::MembersEvent;
+use crate::operation::SAFE_DEFAULTS_LEVEL;
 use crate::policy::SYSTEM_PRINCIPAL;
 use crate::state::State;
 
@@ -52,7 +53,10 @@ pub fn decision(state: &State, level: u32, now: Stamp, request: RequestId, sourc
 #[must_use]
 pub fn start_at_level(state: &State, level: u32) -> Vec<Event> {
     let raised = (state.members().level() < level).then_some(Event::Members(MembersEvent::LevelRaised { level }));
-    raised.into_iter().chain(admissions_at_upgrade(state, level)).collect()
+    // Until then a link gained nothing for the one who made it, so it stays evidence of who owns a login.
+    let is_first_with_owners = state.members().level() < SAFE_DEFAULTS_LEVEL && level >= SAFE_DEFAULTS_LEVEL;
+    let owners = if is_first_with_owners { state.accept_current_links() } else { Vec::new() };
+    raised.into_iter().chain(admissions_at_upgrade(state, level)).chain(owners).collect()
 }
 
 /// The records that admit every workload which can approve, if `level` is the first that needs admissions. They belong in the

@@ -6,6 +6,7 @@
 mod admissions;
 mod control;
 mod oracle;
+mod owners;
 mod provider;
 mod reviewer;
 mod splits;
@@ -34,7 +35,7 @@ use crate::state::State;
 use crate::token::{Login, Token};
 use std::collections::BTreeSet;
 
-/// Adds the records of how a decision changes admissions, and of the logins that it unlinks.
+/// Adds the records of how a decision changes admissions, and of the logins that it links or unlinks.
 pub(super) fn record_effects(ctx: &RequestContext<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
     let logins = splits::edited_logins(ctx.state, events);
     let workloads = admissions::affected(ctx, events, &logins);
@@ -44,6 +45,7 @@ pub(super) fn record_effects(ctx: &RequestContext<'_>, events: &mut Vec<Event>) 
     let after = ctx.state.after_events(events, ctx.context.stamp, &ctx.token.principal)?;
     let updates = admissions::updates(ctx, events, &after, &workloads);
     events.extend(updates.into_iter().chain(splits::records(ctx, &after, &logins)?));
+    events.extend(owners::records(ctx, &after, &logins)?);
     Ok(())
 }
 

@@ -16,6 +16,10 @@ pub const DISTINCT_PAIRS_MAX: usize = 100_000;
 pub const LISTED_DUPLICATES_MAX: usize = 1_000;
 /// Most logins from which one login was unlinked without a confirmation.
 pub const FORMER_LOGINS_MAX: usize = 256;
+/// Most logins whose owner, or lack of one, is recorded.
+pub const OWNERSHIPS_MAX: usize = 200_000;
+/// Most linked logins whose owners are accepted by the upgrade, which must fit into one decision. The others accept them themselves.
+pub const LINKS_ACCEPTED_AT_UPGRADE_MAX: usize = 5_000;
 /// Most bytes of admissions that one decision records. That is enough for about 10,000 workloads.
 pub const ADMISSION_RECORDS_BYTES_MAX: usize = 2 << 20;
 /// A login's last activity is updated at most once in this many milliseconds, so that a busy client does not rewrite it with each request.

@@ -7,7 +7,7 @@ macro_rules! people {
             PersonUpdate = 880 "person.update" nothing Progress Admin Replayed,
             /// Record why a JWT, OIDC or LDAP login was refused. Recorded with the refusal.
             LoginCause = 881 "login.cause" nothing Progress Admin,
-            /// Decide that two likely duplicates are different people.
+            /// Decide that two logins belong to different people.
             PersonDistinct = 882 "person.distinct" Identities Setting Admin,
             /// List logins that probably belong to one person, but are not linked.
             PersonDuplicates = 883 "person.duplicates" Identities Query Allowed,
@@ -15,6 +15,10 @@ macro_rules! people {
             IssuerHistory = 884 "issuer.history" nothing Progress Admin Replayed,
             /// Require a second factor of a user, or lift that requirement.
             UserRequireTotp = 885 "user.require-totp" Identities AccessChange Admin Shown,
+            /// Confirm that a person has no account at the other identity providers. Any approver may do that too.
+            PersonNoOwner = 1100 "person.no-owner" Identities Setting Admin,
+            /// Record that a login at an identity provider has accepted another login as its own. Recorded with the link.
+            PersonOwner = 1101 "person.owner" nothing Progress Admin,
         }
     };
 }

@@ -1,7 +1,7 @@
 //! The offboarding inventory: what a person holds and has set up.
 
 use super::held_items::last_expiry;
-use super::{Duplicate, State};
+use super::{Duplicate, State, UnownedLogin};
 use crate::areas::break_glass::{Requester, profile_path};
 use crate::areas::entities::ENTITIES_FOLDER;
 use crate::areas::offboarding::{ActionKind, Item, ItemId, ItemKind, Leaver};
@@ -163,7 +163,13 @@ impl State {
             );
             Item { is_active: self.can_log_in(&other), ..item(ItemKind::Duplicate, &other, &other, detail) }
         });
-        items.collect()
+        let unowned =
+            person.principals.iter().filter_map(|login| self.unowned(login)).map(|UnownedLogin { login, providers }| {
+                let detail =
+                    format!("they may also have an account at {}: {}", providers.join(" or "), self.how_to_settle(&login));
+                Item { is_active: true, ..item(ItemKind::Duplicate, &login, &login, detail) }
+            });
+        items.chain(unowned).collect()
     }
 
     fn orphan_items(&self, person: &Leaver) -> Vec<Item> {

@@ -78,7 +78,7 @@ pub(crate) use lifecycle::person_keys;
 pub use listing::ListFilter;
 pub use loader::StateLoader;
 pub(crate) use people::Likeness;
-pub use people::{Duplicate, FoundPerson, ListedPerson, NameMatch, PersonStatus};
+pub use people::{Duplicate, FoundPerson, ListedPerson, NameMatch, PersonStatus, UnownedLogin};
 pub use receipts::{Receipt, ReceiptVersions, Receipts};
 pub use rows::{LoadStateError, StateRow};
 pub(crate) use scim::ScimMatch;

@@ -74,7 +74,7 @@ impl State {
     /// Everyone whom a present or former attribute of the user names, best match first, unless an active user matches their login
     /// better. `was_active` says whether the user was active until now. If not, an equally good match is enough for the other user.
     pub(crate) fn people_matching(&self, user: &ScimUser, was_active: bool) -> Vec<ScimMatch> {
-        let mut candidates = self.candidates(user);
+        let mut candidates = self.scim_candidates(user);
         candidates.sort_by_key(|candidate| candidate.kind);
         let mut people: Vec<(&str, ScimMatch)> = Vec::new();
         for Candidate { kind, keys, person } in candidates {
@@ -99,7 +99,7 @@ impl State {
     }
 
     /// Addresses have no index, so this compares each profile.
-    fn candidates(&self, user: &ScimUser) -> Vec<Candidate<'_>> {
+    fn scim_candidates(&self, user: &ScimUser) -> Vec<Candidate<'_>> {
         let names: BTreeSet<String> = user.names().collect();
         let former_ids: Vec<&String> = user.former_names.iter().filter(|name| !self.is_name_taken(user, name)).collect();
         let by_subject = self.logins_by_subject(user, &former_ids);

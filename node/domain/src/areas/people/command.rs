@@ -1,6 +1,6 @@
 //! Commands and events of the area.
 
-use super::{DistinctPair, LoginProfile, ProviderChange, RoleHistory};
+use super::{DistinctPair, LoginProfile, Ownership, ProviderChange, RoleHistory};
 use crate::areas::administration::Grantee;
 use crate::areas::entities::ENTITIES_FOLDER;
 use crate::areas::{Described, Recorded};
@@ -19,6 +19,10 @@ pub enum PeopleCommand {
     /// Both are names of people, as `State::find_person` takes them.
     MarkDistinct {
         names: [String; 2],
+    },
+    /// States that the person with this name has no account at the identity providers to which they are not linked.
+    ConfirmNoOwner {
+        name: String,
     },
 }
 
@@ -47,6 +51,8 @@ pub enum PeopleEvent {
         login: PrincipalName,
         former: Vec<PrincipalName>,
     },
+    OwnerAccepted(Arc<Ownership>),
+    NoOwnerConfirmed(Arc<Ownership>),
 }
 
 impl Described for PeopleCommand {
@@ -54,6 +60,7 @@ impl Described for PeopleCommand {
         let operation = match self {
             PeopleCommand::ListDuplicates => Operation::PersonDuplicates,
             PeopleCommand::MarkDistinct { .. } => Operation::PersonDistinct,
+            PeopleCommand::ConfirmNoOwner { .. } => Operation::PersonNoOwner,
         };
         (operation, String::new(), ENTITIES_FOLDER.to_owned())
     }
@@ -63,6 +70,8 @@ impl Recorded for PeopleEvent {
     fn operation(&self) -> Operation {
         match self {
             Self::ProfileSet(_) | Self::ProfileForgotten(_) | Self::FormerLoginsSet { .. } => Operation::PersonUpdate,
+            Self::OwnerAccepted(_) => Operation::PersonOwner,
+            Self::NoOwnerConfirmed(_) => Operation::PersonNoOwner,
             Self::LoginRefused { .. } => Operation::LoginCause,
             Self::MarkedDistinct { .. } => Operation::PersonDistinct,
             Self::RoleWritten(_) | Self::RoleDeleted(_) | Self::ProviderChanged(_) | Self::ProviderChangeCleared(_) => {
@@ -76,6 +85,7 @@ impl Recorded for PeopleEvent {
             Self::ProfileSet(profile) => profile.principal.as_str(),
             Self::ProfileForgotten(principal) | Self::FormerLoginsSet { login: principal, .. } => principal.as_str(),
             Self::LoginRefused { subject, .. } | Self::MarkedDistinct { subject, .. } => subject,
+            Self::OwnerAccepted(ownership) | Self::NoOwnerConfirmed(ownership) => ownership.login.as_str(),
             Self::RoleWritten(history) => history.issuer.as_str(),
             Self::RoleDeleted(issuer) => issuer.as_str(),
             Self::ProviderChanged(change) => change.role.parts().1,
@@ -88,7 +98,7 @@ impl Recorded for PeopleEvent {
     }
 
     fn is_side_effect(&self) -> bool {
-        !matches!(self, Self::MarkedDistinct { .. })
+        !matches!(self, Self::MarkedDistinct { .. } | Self::NoOwnerConfirmed(_))
     }
 
     fn varying_bytes(&self) -> usize {

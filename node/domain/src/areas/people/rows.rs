@@ -1,4 +1,4 @@
-//! Stored rows about people: login profiles, confirmed non-duplicates, and the identity providers of login roles.
+//! Stored rows about people: login profiles, the owners of logins, confirmed non-duplicates, and the identity providers of login roles.
 
 use crate::areas::administration::Grantee;
 use crate::identity::Attributes;
@@ -15,6 +15,7 @@ pub enum PeopleRow {
     Role(Arc<RoleHistory>),
     ProviderChange(Arc<ProviderChange>),
     FormerLogins(PrincipalName, Vec<PrincipalName>),
+    Ownership(Arc<Ownership>),
 }
 
 /// What a provider stated at the last login of a principal. It outlives the role and the entity, so that audit records keep their names.
@@ -41,6 +42,28 @@ pub struct DistinctPair {
     pub logins: [PrincipalName; 2],
     /// When it was decided. It does not apply to a user who was created later under one of the names.
     pub created: Stamp,
+}
+
+/// What is proven about the accounts that the holder of a login has at identity providers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ownership {
+    /// A local user, or a login at a provider.
+    pub login: PrincipalName,
+    /// The logins at other providers that have accepted it as their own. One counts only while both are linked.
+    pub owners: Vec<PrincipalName>,
+    /// The providers at which its holder has no account.
+    pub absences: Vec<Absence>,
+    /// When this was written. It does not apply to someone who got one of the names later.
+    pub updated: Stamp,
+}
+
+/// A confirmation that someone has no account at an identity provider.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Absence {
+    /// The path of the auth mount.
+    pub provider: String,
+    /// The logins that may have confirmed it about themselves, so that it is no evidence against them. Empty if it is settled.
+    pub witnesses: Vec<PrincipalName>,
 }
 
 /// When a login role's identity provider last changed, and whether its logins prove a second factor.

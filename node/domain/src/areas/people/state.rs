@@ -1,6 +1,6 @@
 //! The state of the area.
 
-use super::{DistinctPair, LoginProfile, PeopleCommand, PeopleEvent, PeopleRow, ProviderChange, RoleHistory};
+use super::{DistinctPair, LoginProfile, Ownership, PeopleCommand, PeopleEvent, PeopleRow, ProviderChange, RoleHistory};
 use crate::areas::Area;
 use crate::areas::administration::Grantee;
 use crate::areas::credentials::NoRequest;
@@ -19,6 +19,7 @@ pub struct People {
     provider_changes: Table<ProviderChangeRows>,
     /// Invariant: symmetric, and no list is empty.
     former_logins: Table<FormerLoginRows>,
+    ownerships: Table<OwnershipRows>,
 }
 
 schemas! {
@@ -28,6 +29,7 @@ schemas! {
     RoleRows = |_: &IdentityName, history: &Arc<RoleHistory>| PeopleRow::Role(history.clone());
     ProviderChangeRows = |_: &Grantee, change: &Arc<ProviderChange>| PeopleRow::ProviderChange(change.clone());
     FormerLoginRows = |login: &PrincipalName, former: &Vec<PrincipalName>| PeopleRow::FormerLogins(login.clone(), former.clone());
+    OwnershipRows = |_: &PrincipalName, ownership: &Arc<Ownership>| PeopleRow::Ownership(ownership.clone());
 }
 
 impl People {
@@ -65,6 +67,14 @@ impl People {
         self.former_logins.keys()
     }
 
+    pub(crate) fn ownership(&self, login: &PrincipalName) -> Option<&Ownership> {
+        self.ownerships.get(login).map(|ownership| &**ownership)
+    }
+
+    pub(crate) fn ownership_count(&self) -> usize {
+        self.ownerships.len()
+    }
+
     pub(crate) fn role(&self, issuer: &IdentityName) -> Option<&RoleHistory> {
         self.roles.get(issuer).map(|history| &**history)
     }
@@ -98,6 +108,9 @@ impl Area for People {
             PeopleEvent::FormerLoginsSet { login, former } => {
                 self.former_logins.set(login.clone(), (!former.is_empty()).then(|| former.clone()), digest);
             }
+            PeopleEvent::OwnerAccepted(ownership) | PeopleEvent::NoOwnerConfirmed(ownership) => {
+                self.ownerships.put(ownership.login.clone(), ownership.clone(), digest);
+            }
             PeopleEvent::LoginRefused { .. } => {}
         }
         Ok(())
@@ -108,7 +121,9 @@ impl Area for People {
         let distinct = self.distinct.values().cloned().map(PeopleRow::Distinct);
         let changes = self.provider_changes.values().cloned().map(PeopleRow::ProviderChange);
         let former = self.former_logins.iter().map(|(login, former)| PeopleRow::FormerLogins(login.clone(), former.clone()));
-        profiles.chain(distinct).chain(self.roles.values().cloned().map(PeopleRow::Role)).chain(changes).chain(former)
+        let roles = self.roles.values().cloned().map(PeopleRow::Role);
+        let ownerships = self.ownerships.values().cloned().map(PeopleRow::Ownership);
+        profiles.chain(distinct).chain(roles).chain(changes).chain(former).chain(ownerships)
     }
 
     fn load_row(&mut self, row: PeopleRow) {
@@ -118,6 +133,7 @@ impl Area for People {
             PeopleRow::Role(history) => self.roles.load(history.issuer.clone(), history),
             PeopleRow::ProviderChange(change) => self.provider_changes.load(change.role.clone(), change),
             PeopleRow::FormerLogins(login, former) => self.former_logins.load(login, former),
+            PeopleRow::Ownership(ownership) => self.ownerships.load(ownership.login.clone(), ownership),
         }
     }
 

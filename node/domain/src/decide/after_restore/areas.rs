@@ -268,7 +268,7 @@ fn assess_protection(event: &ProtectionEvent) -> AfterRestore<ProtectionEvent> {
 fn assess_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
     use PeopleEvent as E;
     match event {
-        E::MarkedDistinct { .. } => Lost,
+        E::MarkedDistinct { .. } | E::OwnerAccepted(_) | E::NoOwnerConfirmed(_) => Lost,
         E::ProfileSet(_)
         | E::ProfileForgotten(_)
         | E::LoginRefused { .. }

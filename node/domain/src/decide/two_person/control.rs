@@ -197,8 +197,7 @@ impl State {
             changes.extend(roles.filter_map(|role| self.unconfirmed_change(&role)));
         }
         for change in changes {
-            // A team that has set up no approvals trusts its unrestricted administrators.
-            let untrusted = (!change.is_by_unrestricted || self.requires_approvals()).then_some(Link::UntrustedChange);
+            let untrusted = (!self.is_trusted_change(change)).then_some(Link::UntrustedChange);
             for link in std::iter::once(Link::ChangedProvider).chain(untrusted) {
                 let author = |name: &PrincipalName| Controller {
                     name: name.clone(),

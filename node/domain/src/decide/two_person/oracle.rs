@@ -38,7 +38,10 @@ impl State {
         let who = &token.principal;
         let yes = |is: bool| is.then(|| "tied".to_owned());
         let mut all = Vec::new();
-        let mut add = |question, old, new| all.push(Comparison { question, old, new });
+        // The former models knew no owners, so a tie through a missing one is not compared.
+        let is_comparable =
+            |new: &Option<Tie>| new.as_ref().is_none_or(|tie| tie.likeness != Some(crate::state::Likeness::Unowned));
+        let mut add = |question, old, new| all.extend(is_comparable(&new).then_some(Comparison { question, old, new }));
 
         let approval = ApprovalRequest {
             kind: ApprovalKind::EmergencyRotation,

@@ -37,6 +37,11 @@ impl State {
         change.since <= first.created && change.undone.is_none_or(|undone| first.created < undone || self.outlives_resets(token))
     }
 
+    /// A team that has set up no approvals trusts its unrestricted administrators.
+    pub(super) fn is_trusted_change(&self, change: &ProviderChange) -> bool {
+        change.is_by_unrestricted && !self.requires_approvals()
+    }
+
     /// The principals who could have obtained this token by changing an identity provider.
     pub(crate) fn provider_authors(&self, token: &Token) -> Vec<&PrincipalName> {
         self.provider_changes_behind(token).into_iter().flat_map(|change| &change.authors).collect()

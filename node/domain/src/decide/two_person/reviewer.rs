@@ -24,8 +24,14 @@ impl RequestContext<'_> {
         if let Some(tie) = subject.logins.iter().find_map(|login| state.tie(Purpose::AccessReview, caller, Party::named(login))) {
             return Some(format!("nobody reviews their own access, and {}", state.explain_tie(&tie, ". Ask another reviewer")));
         }
-        (outcome == ReviewOutcome::Keep && self.has_created(subject))
-            .then(|| "you created it, so its access is yours too. Ask another reviewer".to_owned())
+        let creator = self.own_creator(subject).filter(|_| outcome == ReviewOutcome::Keep)?;
+        Some(
+            match state.tie(Purpose::AccessReview, Party::named(name), Party::named(creator)).filter(|tie| !tie.is_same_entity())
+            {
+                Some(tie) => format!("you may have created it, because {}", state.explain_tie(&tie, ". Ask another reviewer")),
+                None => "you created it, so its access is yours too. Ask another reviewer".to_owned(),
+            },
+        )
     }
 
     /// Whether the subject created the caller's login, and nobody has confirmed that they are two people.
@@ -33,17 +39,17 @@ impl RequestContext<'_> {
         !self.state.possible_holders(Party::named(&self.token.principal)).is_disjoint(&subject.logins)
     }
 
-    /// Whether the caller created a machine, or all tokens of a token holder. Others may have credentials for it too, but excluding
-    /// them as well could leave nobody to review it.
-    fn has_created(&self, subject: &ReviewSubject) -> bool {
+    /// The creator of a machine, or of all tokens of a token holder, if that may be the caller. Others may have credentials for it
+    /// too, but excluding them as well could leave nobody to review it.
+    fn own_creator<'a>(&'a self, subject: &'a ReviewSubject) -> Option<&'a PrincipalName> {
         let state = self.state;
-        let is_caller = |creator: &PrincipalName| state.is_same_person(creator, &self.token.principal);
-        match (subject.kind, state.identity.login_source(&subject.name)) {
-            (SubjectKind::Machine, Some(LoginSource::Machine(machine))) => is_caller(&machine.created_by),
+        let creators: Vec<&PrincipalName> = match (subject.kind, state.identity.login_source(&subject.name)) {
+            (SubjectKind::Machine, Some(LoginSource::Machine(machine))) => vec![&machine.created_by],
             (SubjectKind::Token, _) => {
-                state.standalone_tokens(&subject.name, self.context.stamp).all(|token| is_caller(&state.origin(token).created_by))
+                state.standalone_tokens(&subject.name, self.context.stamp).map(|token| &state.origin(token).created_by).collect()
             }
-            _ => false,
-        }
+            _ => Vec::new(),
+        };
+        creators.first().copied().filter(|_| creators.iter().all(|by| state.likeness(by, &self.token.principal).is_some()))
     }
 }

@@ -62,9 +62,13 @@ impl State {
     }
 
     /// Whether the holder of a token may decide that these logins belong to different people: a person who controls neither.
+    ///
+    /// The caller may come from another source than one of them. If that login were the caller's, the decision would be true.
     pub(crate) fn is_impartial(&self, token: &Token, logins: [&PrincipalName; 2]) -> bool {
-        let is_free = |login: &PrincipalName| self.tie(Purpose::Separation, Party::holding(token), Party::named(login)).is_none();
-        self.workload_of(token).is_none() && logins.into_iter().all(is_free)
+        let ties = logins.map(|login| self.ties(Purpose::Separation, Party::holding(token), Party::named(login)));
+        self.workload_of(token).is_none()
+            && ties.iter().any(Vec::is_empty)
+            && ties.iter().flatten().all(|tie| tie.likeness == Some(Likeness::Unowned))
     }
 
     fn meet(&self, purpose: Purpose, row: &'static Row, controls: &[Control<'_>; 2], pair: [&Controller; 2]) -> Option<Tie> {

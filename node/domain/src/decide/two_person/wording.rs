@@ -50,6 +50,10 @@ impl State {
         Some(match (&tie.likeness, names.map(|name| self.workload_named(name).is_some())) {
             (Some(Likeness::Linked), _) => format!("{one} and {two} are logins of one entity"),
             (Some(Likeness::Duplicate(reason)), _) => format!("{one} and {two} are likely duplicates ({reason})"),
+            (Some(Likeness::Unowned), _) => {
+                let (login, provider) = self.login_to_settle(names)?;
+                format!("{} has no known owner at {provider}, so {one} may be {two}", self.label(&login))
+            }
             (None, [true, true]) => format!("the same person may run {one} and {two}"),
             (None, [true, false]) => format!("{two} manages logins, and so may have acted as {one}"),
             (None, [false, _]) => format!("{one} manages logins, and so may have acted as {two}"),
@@ -63,6 +67,10 @@ impl State {
     fn remedy(&self, tie: &Tie) -> Option<String> {
         if matches!(tie.likeness, Some(Likeness::Duplicate(_))) {
             return Some("`holdfast entity duplicates` helps an administrator to resolve that".to_owned());
+        }
+        if tie.likeness == Some(Likeness::Unowned) {
+            let (login, _) = self.login_to_settle([&tie.caller.name, &tie.other.name])?;
+            return Some(format!("To settle that, {}", self.how_to_settle(&login)));
         }
         let sides = [&tie.caller, &tie.other];
         if let Some(change) = sides.iter().find_map(|it| self.change_of(it)) {

@@ -1,5 +1,5 @@
-//! Likely duplicates: logins that look like one person's, but are not linked. Nothing joins them automatically, because users can choose
-//! many of their names. They count as one person for approvals until someone links or separates them.
+//! Likely duplicates: logins that are not linked, although they have the same subject at one provider, have the same email address by
+//! their providers' word, or were split without a confirmation. They count as one person until someone links or separates them.
 
 use super::names::LoginNames;
 use crate::ids::PrincipalName;
@@ -15,7 +15,7 @@ const NEIGHBOURS_MAX: usize = 32;
 pub struct Duplicate {
     /// One login of each.
     pub logins: [PrincipalName; 2],
-    /// What they share, such as `both have the name ana`.
+    /// What they share, such as `both have the same subject`.
     pub reason: String,
 }
 
@@ -102,7 +102,7 @@ impl State {
         new.take(limits::LISTED_DUPLICATES_MAX).collect()
     }
 
-    fn is_separated(&self, one: &PrincipalName, other: &PrincipalName) -> bool {
+    pub(super) fn is_separated(&self, one: &PrincipalName, other: &PrincipalName) -> bool {
         let existed = |login, decided| self.login_exists_since(login).is_none_or(|since| since <= decided);
         self.areas.people.distinct_since(one, other).is_some_and(|decided| existed(one, decided) && existed(other, decided))
     }
@@ -110,38 +110,23 @@ impl State {
     fn shared_attribute(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
         let a = self.login_names(one)?;
         let b = self.login_names(other)?;
-        if let Some(name) = common_name(account_names(a), account_names(b)) {
-            let is_former = a.former.iter().chain(b.former).any(|former| former.eq_ignore_ascii_case(name));
-            let verb = if is_former { "have had" } else { "have" };
-            let kind = if name.contains('@') { "email address" } else { "name" };
-            return Some(format!("both {verb} the {kind} {name}"));
+        if let Some(email) = common_name([stated_email(a)], [stated_email(b)]) {
+            return Some(format!("both have the email address {email}"));
         }
-        // One provider tells its own users apart, so namesakes there are two people.
-        if self.provider_path(one) == self.provider_path(other) {
-            return common_name([a.subject], [b.subject])
-                .filter(|_| a.subject == b.subject)
-                .map(|_| "both have the same subject".to_owned());
-        }
-        let by_mailbox = common_name(mailboxes(a), account_names(b)).or_else(|| common_name(account_names(a), mailboxes(b)));
-        by_mailbox.or_else(|| common_name([a.full_name], [b.full_name])).map(|name| format!("both have the name {name}"))
+        let is_same_subject =
+            !a.subject.is_empty() && a.subject == b.subject && self.provider_path(one) == self.provider_path(other);
+        is_same_subject.then(|| "both have the same subject".to_owned())
     }
 }
 
-/// The names to compare, including former ones. Otherwise a user could evade detection by changing their email address, and a
-/// reused address would hide its first owner.
-fn account_names(names: LoginNames<'_>) -> impl Iterator<Item = &str> {
-    [names.email, names.account, names.username].into_iter().chain(names.former.iter().map(String::as_str))
-}
-
-/// The parts of its email addresses before the `@`.
-fn mailboxes(names: LoginNames<'_>) -> impl Iterator<Item = &str> {
-    account_names(names).filter_map(|name| Some(name.split_once('@')?.0))
+/// Empty if the provider has not verified it: anyone could have chosen it.
+fn stated_email(names: LoginNames<'_>) -> &str {
+    if names.is_unverified { "" } else { names.email }
 }
 
 /// Two logins can be alike only if they share one of these.
 fn index_keys(names: LoginNames<'_>) -> impl Iterator<Item = String> {
-    let all = account_names(names).chain(mailboxes(names)).chain([names.full_name, names.subject]);
-    all.filter(|name| !name.is_empty()).map(str::to_lowercase)
+    [stated_email(names), names.subject].into_iter().filter(|name| !name.is_empty()).map(str::to_lowercase)
 }
 
 fn common_name<'a>(names: impl IntoIterator<Item = &'a str>, others: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {

@@ -1,4 +1,4 @@
-//! Resolves people and groups by name across auth methods, formats their display names, and detects logins that probably belong to one
+//! Resolves people and groups by name across auth methods, formats their display names, and tells which logins may belong to one
 //! person.
 
 mod directory;
@@ -12,8 +12,10 @@ mod participants;
 mod providers;
 mod resolver;
 mod subjects;
+mod unowned;
 
 pub use directory::{ListedPerson, PersonStatus};
 pub use duplicates::Duplicate;
 pub(crate) use likeness::Likeness;
 pub use resolver::{FoundPerson, NameMatch};
+pub use unowned::UnownedLogin;

@@ -24,15 +24,20 @@ impl State {
     }
 }
 
-/// Whether the request is a confirmation, and the token belongs to a person who is an approver of any kind. Confirming a
-/// colleague's identity does not need an administrator.
+/// Whether the request is a confirmation, and the token may vouch for a colleague.
 pub(super) fn may_approve(state: &State, request: &AdminRequest, token: &Token) -> bool {
+    matches!(request, AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. }) && may_vouch(state, token)
+}
+
+/// Whether the token belongs to a person who is an approver of any kind. Confirming a colleague's identity does not need an
+/// administrator.
+pub(in crate::decide) fn may_vouch(state: &State, token: &Token) -> bool {
     let who = &token.principal;
     let is_person = match state.identity.login_source(who) {
         Some(LoginSource::Issuer(issuer)) => issuer.is_interactive(),
         source => matches!(source, Some(LoginSource::User(_))),
     };
-    if !is_person || token.is_scoped() || !matches!(request, AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. }) {
+    if !is_person || token.is_scoped() {
         return false;
     }
     let grants = state.grants_of(token);

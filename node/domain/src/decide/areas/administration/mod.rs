@@ -33,6 +33,8 @@ mod grants;
 mod holder;
 pub(in crate::decide) mod requests;
 
+pub(in crate::decide) use confirmation::may_vouch;
+
 use crate::areas::administration::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand};
 use crate::areas::{AreaEvent, Described as _};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext};

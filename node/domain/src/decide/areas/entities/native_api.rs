@@ -1,11 +1,11 @@
 //! Turns a command of the native API into changes. These then pass the same checks as changes from the Vault API.
 
-use super::{decide_changes, read};
+use super::{changed_event, decide_changes, read};
 use crate::areas::entities::{
     Action, Alias, AliasRef, Change, ENTITIES_FOLDER, Entities, Entity, EntityId, EntitySettings, Entry, EntryAndBody, EntryBody,
     GROUPS_FOLDER, Group, GroupSettings, NamedCommand, Provider,
 };
-use crate::decide::{DecideResult, RequestContext};
+use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::identity::Issuer;
 use crate::ids::PrincipalName;
 use crate::limits;
@@ -27,6 +27,12 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &NamedCommand) -> Decide
     if matches!(command.action, Action::ReadEntity | Action::ReadGroup) {
         let decided = read(ctx, command.operation(), &subject, found.map(|entry| entry.id))?;
         return found.map(|_| decided).ok_or_else(missing);
+    }
+    if let (Action::Link(login), Some(entry)) = (&command.action, found)
+        && let Some(accepted) = ctx.accept_link(&entities.principals_below(vec![entry.id]), login)
+    {
+        let unchanged = changed_event(command.operation(), &super::subject_of(entities, &[], entry), Vec::new());
+        return Ok((std::iter::once(unchanged).chain(accepted?).collect(), CommandReply::Done));
     }
     ctx.permit_system(Capability::Identities, &subject)?;
     let entity = || found.and_then(|entry| entities.entity(entry.id)).ok_or_else(missing);
@@ -60,6 +66,12 @@ fn put_entity(found: Option<&Arc<Entry>>, command: &NamedCommand, settings: &Ent
 fn link(ctx: &RequestContext<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId) -> Plan {
     let state = ctx.state;
     let entities = &ctx.state.areas.entities;
+    let disabled = entities.entity_for(principal).map(|(_, own)| own).filter(|own| own.disabled);
+    if let Some(Entity { name, .. }) = disabled.filter(|_| entity.entity().is_some_and(|target| !target.disabled)) {
+        return Err(Rejection::invalid(format!(
+            "{principal} is disabled, and this link would admit it again: if that is right, run `holdfast entity enable {name}` first"
+        )));
+    }
     let (found, alias) = match entities.alias_for(principal) {
         Some((entry, alias)) => (Some(entry), Alias { of: entity.id, ..alias.clone() }),
         None => {

@@ -220,7 +220,8 @@ fn an_unlinked_account_is_the_same_person_through_another_role() {
 }
 
 #[test]
-fn a_split_by_another_administrator_needs_no_confirmation() {
+fn a_split_by_another_administrator_leaves_a_user_without_an_owner() {
     let world = linked().and(by("max", unlink_ana())).and(logged_in("ida")).and(done(sso("ana")));
-    approval(&world, "ida", "ana").then_is_done();
+    assert_refused(&approval(&world, "ida", "ana"), "ida has no known owner");
+    approval(&world.and(by("max", no_owner("ida"))), "ida", "ana").then_is_done();
 }

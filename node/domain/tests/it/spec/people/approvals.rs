@@ -30,7 +30,7 @@ fn sso_users_request_and_approve() {
 
 #[test]
 fn a_likely_duplicate_of_the_requester_cannot_approve_until_they_are_separated() {
-    let alike = sso_as("ben", "people", Attributes { username: "ana@example.org".into(), ..stated("ben") });
+    let alike = sso_as("ben", "people", stated("ana"));
     let asked = requested(world_with_staff()).and(done(alike)).when("ben", approve());
     assert!(asked.rejection().to_string().contains("likely duplicates"), "{}", asked.rejection());
     asked.and(done(distinct(ANA, BEN))).when("ben", approve()).then_is_done();
@@ -38,7 +38,7 @@ fn a_likely_duplicate_of_the_requester_cannot_approve_until_they_are_separated()
 
 #[test]
 fn two_likely_duplicates_give_one_approval() {
-    let alike = sso_as("cat", "people", Attributes { username: "ben@example.org".into(), ..stated("cat") });
+    let alike = sso_as("cat", "people", stated("ben"));
     let asked = requested(world_with_staff()).and(by("ben", approve())).and(done(alike)).when("cat", approve());
     assert!(asked.rejection().to_string().contains("likely duplicates"), "{}", asked.rejection());
 }
@@ -76,6 +76,7 @@ fn writing_a_role_again_with_the_same_provider_keeps_its_approvers() {
 #[test]
 fn an_administrator_who_writes_a_role_again_can_still_approve_for_its_users() {
     let world = world_with_staff().and(done(create_user("ida", &["basic", "keepers"]))).and(logged_in("ida"));
+    let world = world.and(done(no_owner("ida")));
     let world = world.and(done(put_profile(profile_of(ANA, &[BEN, CAT, "ida"])))).and(by("ana", request()));
     world.and(by("ida", oidc_role("people", PROVIDER))).when("ida", approve()).then_is_done();
 }
@@ -105,8 +106,10 @@ fn a_profile_warns_until_logins_prove_a_second_factor_but_accepts_requests() {
 
 #[test]
 fn a_profile_says_which_providers_it_cannot_do_without() {
-    let world =
-        ["uma", "val", "wes"].into_iter().fold(world_with_staff(), |world, who| world.and(done(create_user(who, &["basic"]))));
+    let world = ["uma", "val", "wes"]
+        .into_iter()
+        .fold(world_with_staff(), |world, who| world.and(done(create_user(who, &["basic"]))).and(done(no_owner(who))));
+    let world = world.and(done(ldap("lea", &[], ""))).and(done(no_owner(LEA)));
     for (requester, approvers, needed) in [
         (ANA, &[BEN, CAT][..], &["oidc"][..]),
         (ANA, &["val", "wes"], &["oidc"]),

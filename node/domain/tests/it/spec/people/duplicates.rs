@@ -7,25 +7,29 @@ fn reasons(world: &World) -> Vec<String> {
     world.state.duplicates().into_iter().map(|found| found.reason).collect()
 }
 
-/// Ana has an SSO login and a user. Ida manages identities.
+/// Ana and Lea have the same address at two providers. Ida manages identities, and so does everyone at the providers.
 fn with_two_logins() -> World {
-    let world = company().and(done(put_policy("keepers", vec![rule("identities", "*")])));
-    let world = world.and(done(create_user("ana", &["keepers"]))).and(done(create_user("ida", &["keepers"])));
-    world.and(done(sso("ana"))).and(logged_in("ana")).and(logged_in("ida"))
+    let world = company().and(done(put_policy("basic", vec![rule("identities", "*")]))).and(done(create_user("ida", &["basic"])));
+    let world = world.and(done(no_owner("ida"))).and(logged_in("ida"));
+    world.and(done(sso("ana"))).and(done(ldap("lea", &[], "Ana@example.org")))
 }
 
 #[test]
-fn logins_with_the_same_address_or_name_are_likely_duplicates() {
+fn logins_with_the_same_stated_address_are_likely_duplicates() {
+    assert_eq!(reasons(&with_two_logins()), ["both have the email address Ana@example.org"]);
+}
+
+#[test]
+fn nothing_is_guessed_from_names() {
     let named = |who, name: &str| sso_as(who, "people", Attributes { name: name.into(), username: name.into(), ..stated(who) });
-    for (one, other, reason) in [
-        (sso("ana"), create_user("ana@example.org", &["basic"]), "both have the email address ana@example.org"),
-        (sso("ana"), ldap("a.k", &[], "ana@example.org"), "both have the email address ana@example.org"),
-        (sso("ana"), create_user("ana", &["basic"]), "both have the name ana"),
-        (named("x", "lea"), ldap("lea", &[], ""), "both have the name lea"),
-        (create_user("dana", &["basic"]), create_user("Dana", &["basic"]), "both have the name dana"),
+    let unverified = sso_as("x", "people", Attributes { email_verified: Some(false), ..stated("ana") });
+    for (one, other) in [
+        (sso("ana"), create_user("ana", &["basic"])),
+        (sso("ana"), unverified),
+        (named("x", "lea"), ldap("lea", &[], "")),
+        (create_user("dana", &["basic"]), create_user("Dana", &["basic"])),
     ] {
-        let found = reasons(&company().and(done(one)).and(done(other)));
-        assert_eq!(found.iter().map(|found| found.to_lowercase()).collect::<Vec<_>>(), [reason]);
+        assert_eq!(reasons(&company().and(done(one)).and(done(other))), [""; 0]);
     }
 }
 
@@ -41,41 +45,27 @@ fn colleagues_and_namesakes_at_one_provider_are_no_duplicates() {
 
 #[test]
 fn linked_or_separated_logins_are_no_longer_duplicates() {
-    assert_eq!(reasons(&with_two_logins()).len(), 1);
-    assert!(reasons(&with_two_logins().and(done(on_entity(ANA, Action::Link(principal("ana")))))).is_empty());
-    assert!(reasons(&with_two_logins().and(by("ida", distinct("ana", ANA)))).is_empty());
-}
-
-#[test]
-fn changing_an_address_repeatedly_does_not_hide_a_duplicate() {
-    let renamed = |world: World, number| world.and(done(sso_as("ana", "people", stated(&format!("other{number}")))));
-    assert_eq!(reasons(&(0..12).fold(with_two_logins(), renamed)), ["both have the name ana"]);
+    assert!(reasons(&with_two_logins().and(done(on_entity(ANA, Action::Link(principal(LEA)))))).is_empty());
+    assert!(reasons(&with_two_logins().and(by("ida", distinct(LEA, ANA)))).is_empty());
 }
 
 #[test]
 fn nobody_separates_their_own_logins() {
-    let denial = with_two_logins().when("ana", distinct("ana", ANA)).rejection();
+    let denial = with_two_logins().when("ana", distinct(LEA, ANA)).rejection();
     assert!(denial.is_denial() && denial.to_string().contains("another administrator must decide"), "{denial}");
 }
 
 #[test]
-fn only_likely_duplicates_can_be_separated() {
+fn logins_that_are_told_apart_already_cannot_be_separated() {
     with_two_logins().when("root", distinct("ida", ANA)).then_fails_with("count as different people already");
-}
-
-#[test]
-fn a_separation_does_not_apply_to_a_later_user_of_the_same_name() {
-    let world = with_two_logins().and(by("ida", distinct("ana", ANA)));
-    let world = world.and(done(identity(IdentityCommand::DeleteUser { name: called("ana") })));
-    assert_eq!(reasons(&world.and(done(create_user("ana", &["basic"])))).len(), 1);
 }
 
 #[test]
 fn offboarding_lists_a_likely_duplicate_as_active_while_it_can_log_in() {
     let items = |world: &World| {
-        let items = world.state.items_of_kind(&world.state.leaver(&principal("ana")), ItemKind::Duplicate);
-        items.into_iter().map(|item| (item.id.name, item.is_active)).collect::<Vec<_>>()
+        let items = world.state.items_of_kind(&world.state.leaver(&principal(ANA)), ItemKind::Duplicate);
+        items.into_iter().filter(|item| item.id.name == LEA).map(|item| item.is_active).collect::<Vec<_>>()
     };
-    assert_eq!(items(&with_two_logins()), [(ANA.to_owned(), true)]);
-    assert_eq!(items(&with_two_logins().and(done(disable_entity(ANA)))), [(ANA.to_owned(), false)]);
+    assert_eq!(items(&with_two_logins()), [true]);
+    assert_eq!(items(&with_two_logins().and(done(disable_entity(LEA)))), [false]);
 }

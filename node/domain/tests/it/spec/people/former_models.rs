@@ -52,7 +52,11 @@ impl History {
             0..=2 => {
                 let user = *rng.pick(&USERS[4..]);
                 let policies: &[&str] = if rng.once_in(2) { &["basic"] } else { &["basic", "admin"] };
-                self.send(who, format!("creates {user} {policies:?}"), create_user(user, policies)).0.log_in(user)
+                self.send(who, format!("creates {user} {policies:?}"), create_user(user, policies))
+                    .0
+                    .send("root", format!("settles {user}"), no_owner(user))
+                    .0
+                    .log_in(user)
             }
             3..=5 => self.send(who, format!("sets the password of {user}"), new_password(user)).0.log_in(user),
             6 | 7 => {

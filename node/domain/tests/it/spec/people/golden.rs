@@ -4,7 +4,9 @@ use super::*;
 use crate::golden::{assert_golden, hex};
 use node_domain::Event;
 use node_domain::areas::administration::Grantee;
-use node_domain::areas::people::{DistinctPair, LoginProfile, PeopleEvent, PeopleRow, ProviderChange, RoleHistory};
+use node_domain::areas::people::{
+    Absence, DistinctPair, LoginProfile, Ownership, PeopleEvent, PeopleRow, ProviderChange, RoleHistory,
+};
 use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
@@ -39,6 +41,8 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         since: Stamp(8),
         undone: Some(Stamp(9)),
     });
+    let absences = vec![Absence { provider: "ldap".into(), witnesses: vec![principal(LEA)] }];
+    let ownership = Arc::new(Ownership { login: principal("ana"), owners: vec![principal(ANA)], absences, updated: Stamp(10) });
     let events = [
         ("ProfileSet", PeopleEvent::ProfileSet(profile.clone())),
         ("ProfileForgotten", PeopleEvent::ProfileForgotten(principal(ANA))),
@@ -49,6 +53,8 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         ("ProviderChanged", PeopleEvent::ProviderChanged(change.clone())),
         ("ProviderChangeCleared", PeopleEvent::ProviderChangeCleared(change.role.clone())),
         ("FormerLoginsSet", PeopleEvent::FormerLoginsSet { login: principal(ANA), former: vec![principal("ana")] }),
+        ("OwnerAccepted", PeopleEvent::OwnerAccepted(ownership.clone())),
+        ("NoOwnerConfirmed", PeopleEvent::NoOwnerConfirmed(ownership.clone())),
     ];
     let rows = [
         ("Row/Profile", PeopleRow::Profile(profile)),
@@ -56,6 +62,7 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         ("Row/Role", PeopleRow::Role(role)),
         ("Row/ProviderChange", PeopleRow::ProviderChange(change)),
         ("Row/FormerLogins", PeopleRow::FormerLogins(principal(ANA), vec![principal("ana")])),
+        ("Row/Ownership", PeopleRow::Ownership(ownership)),
     ];
     let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::People(event)))));
     let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::People(row))))));

@@ -11,6 +11,7 @@ mod idle;
 mod labels;
 pub(super) mod lifecycle;
 mod logins;
+mod owners;
 mod parties;
 mod provider_changes;
 mod resolver;
@@ -47,12 +48,26 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         Operation::IssuerHistory => beside(oidc_role("other", PROVIDER)),
         Operation::PersonDuplicates => Sample::Asked(people_command(PeopleCommand::ListDuplicates)),
         Operation::PersonDistinct => Sample::Asked(Box::new(|world| {
-            world.establish_all([put_policy("basic", vec![]), create_user("twin", &["basic"]), create_user("Twin", &["basic"])]);
-            distinct("twin", "Twin")(world)
+            with_user_and_sso(world);
+            distinct("twin", "jwt/oidc.people/00usingle-sign-on")(world)
         })),
+        Operation::PersonNoOwner => Sample::Asked(Box::new(|world| {
+            with_user_and_sso(world);
+            no_owner("twin")(world)
+        })),
+        Operation::PersonOwner => {
+            let world = company().and(done(sso("ana"))).and(done(create_user("twin", &["basic"])));
+            Sample::SideEffectOf(Box::new(world), on_entity(ANA, Action::Link(principal("twin"))))
+        }
         _ => return None,
     };
     Some((sample, Vec::new()))
+}
+
+/// The user `twin`, and a login through a role without a mount.
+fn with_user_and_sso(world: &mut World) {
+    world.establish_all([put_policy("basic", vec![]), create_user("twin", &["basic"]), oidc_role("people", PROVIDER)]);
+    world.establish_all([sso_as("single-sign-on", "people", stated("ana"))]);
 }
 
 /// A mount `oidc` whose role `people` names users by their email address, and a mount `ldap` whose group `ops` gives the policy `db`.
@@ -198,6 +213,10 @@ fn people_command(command: PeopleCommand) -> Request {
 
 fn distinct(one: &str, other: &str) -> Request {
     people_command(PeopleCommand::MarkDistinct { names: [one.to_owned(), other.to_owned()] })
+}
+
+fn no_owner(name: &str) -> Request {
+    people_command(PeopleCommand::ConfirmNoOwner { name: name.to_owned() })
 }
 
 /// An action on the entity of this login, or on the entity or group with this name.

@@ -20,7 +20,7 @@ pub(super) fn staffed_company() -> World {
         create_user("una", &["everything"]),
         create_user("uma", &["basic"]),
     ]);
-    ["ida", "max", "una", "uma"].into_iter().fold(world, |world, who| world.and(logged_in(who)))
+    ["ida", "max", "una", "uma"].into_iter().fold(world, |world, who| world.and(done(no_owner(who))).and(logged_in(who)))
 }
 
 /// The role of CI jobs, which get this policy besides `basic`.

@@ -16,6 +16,8 @@ fn world_with_staff() -> World {
         put_policy("reviewers", vec![rule("approve", "db/*")]),
         create_user("ida", &["basic"]),
         create_user("uma", &["reviewers"]),
+        no_owner("ida"),
+        no_owner("uma"),
     ]);
     world.and(logged_in("ida")).and(logged_in("uma"))
 }
@@ -128,7 +130,7 @@ fn an_administrator_approves_for_an_ldap_user() {
 
 /// `una` is an unrestricted administrator.
 fn with_una() -> World {
-    world_with_staff().and(done(create_user("una", &["root"]))).and(logged_in("una"))
+    world_with_staff().and(done(create_user("una", &["root"]))).and(done(no_owner("una"))).and(logged_in("una"))
 }
 
 fn requiring_approvals(mut world: World) -> World {

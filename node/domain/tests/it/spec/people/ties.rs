@@ -46,7 +46,7 @@ const HOLDERS: [&str; 23] = [
 ];
 
 fn with_user(world: World, creator: &'static str, name: &'static str, resetter: Option<&'static str>) -> World {
-    let world = world.and(by(creator, create_user(name, &["basic"])));
+    let world = world.and(by(creator, create_user(name, &["basic"]))).and(done(no_owner(name)));
     resetter.into_iter().fold(world, |world, resetter| world.and(by(resetter, new_password(name)))).and(logged_in(name))
 }
 
