@@ -18,6 +18,9 @@ case " $* " in
     *" opt-level=1 "*" incremental="*) flags+=(-C codegen-units=32 -C lto=off) ;;
     *" opt-level="[1-3]" "*) flags+=(-C codegen-units=1) ;;
 esac
+# At level 1, a crate calls its dependencies' unoptimized copies of generic functions, down to an atomic load. At level 2 it has its own,
+# and HTTP/2 takes half the time. That is worth the longer build only for the library that every heartbeat passes through.
+case "${CARGO_PKG_NAME:-} $* " in "raft "*" --crate-type lib "*" opt-level=1 "*) flags+=(-C opt-level=2) ;; esac
 # The tests start thousands of processes. At a fixed address, each saves up to 400,000 relocations.
 case "$OSTYPE $* " in linux*" --crate-type bin "* | linux*" --test "*) flags+=(-C relocation-model=static) ;; esac
 # Without a package, cargo only asks the compiler about itself.

@@ -2,7 +2,7 @@
 
 use std::{collections::HashMap, future::Future, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use futures::FutureExt;
+use futures::{FutureExt, future::BoxFuture};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
     server::conn::auto,
@@ -65,7 +65,7 @@ pub async fn serve_peer(
             accepted = listener.accept() => match accepted {
                 Ok((stream, from)) => {
                     if let Some(permit) = port.trust.limiter().try_acquire(from.map(|from| from.ip())) {
-                        drop(connections.spawn(Arc::clone(&port).serve(stream, from, permit)));
+                        drop(connections.spawn(Arc::clone(&port).serve_boxed(stream, from, permit)));
                     }
                 }
                 Err(error) => {
@@ -91,6 +91,16 @@ struct Port {
 }
 
 impl Port {
+    /// An `async fn` is compiled with the crate that polls it. The box keeps TLS and HTTP/2 in this crate, at its optimization level.
+    fn serve_boxed(
+        self: Arc<Self>,
+        stream: PeerStream,
+        from: Option<SocketAddr>,
+        permit: HandshakePermit,
+    ) -> BoxFuture<'static, ()> {
+        Box::pin(self.serve(stream, from, permit))
+    }
+
     async fn serve(self: Arc<Self>, stream: PeerStream, from: Option<SocketAddr>, permit: HandshakePermit) {
         let accepted = time::timeout(CONNECT_TIMEOUT, self.handshake(stream, permit.is_expected())).await;
         let (stream, peer) = match accepted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
