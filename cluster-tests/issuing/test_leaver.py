@@ -18,7 +18,7 @@ from accounts import DatabaseUser, FailingWebhook, GeneratedValue, IamUser, Targ
 from leaver_credentials import PARTIAL, PLAYS, POLICY, set_up
 from leaver_history import HARMLESS_STEPS, STEPS, History
 from support import RotatingCluster
-from testkit import Postgres, until
+from testkit import BUSY_MACHINE, Postgres, until
 from vendors import Iam
 
 SEEDS = [int(seed) for seed in os.environ.get("HOLDFAST_LEAVER_SEEDS", "1").split(",")]
@@ -36,7 +36,8 @@ def targets():
 @pytest.fixture(scope="module")
 def cluster(targets):
     cluster = RotatingCluster(3)
-    cluster.settings.append(f"backup.to={cluster.home}/backups")
+    # A history kills the leader, but does not depend on how soon another takes over.
+    cluster.settings += [*BUSY_MACHINE, f"backup.to={cluster.home}/backups"]
     with cluster:
         for environment in "production", "staging":
             cluster.run("env", "update", environment, "--approvals=0", "--yes")
