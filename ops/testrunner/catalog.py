@@ -71,7 +71,6 @@ DEFAULT: list[Suite] = [
     Nextest("aws", ["moto"], slots=2, needs=["moto"]),
     Script("compat", f"{DRILLS}/compat.sh 1 500"),
     Script("rotation", f"{DRILLS}/rotation.sh short"),
-    Script("chaos", f"{DRILLS}/chaos-smoke.sh 10s", programs=CHAOS),
     Script("newcomer", f"{DRILLS}/newcomer.sh"),
     Script("tour", f"{DRILLS}/tour.sh"),
     Script("doctests", "cargo test --workspace --doc --quiet"),
@@ -81,6 +80,8 @@ DEFAULT: list[Suite] = [
     Pytest("delivery", E2E),
     Pytest("delivery", CONSUMERS, ["test_consumers.py::Runtimes::*"], [E2E]),
     Pytest("runner", "ops/testrunner/tests", imports=["ops"], programs=()),
+    # It keeps the shipped election timeouts, and demands a rate of responses and a time to recover.
+    Script("chaos", f"{DRILLS}/chaos-smoke.sh 10s", programs=CHAOS, exclusive=True),
     Nextest("timing", ["timed"], slots=PROCESSORS, exclusive=True),
 ]
 
