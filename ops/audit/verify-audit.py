@@ -162,7 +162,7 @@ NAMES_TEXT = """
 1055:scim.enable 1056:scim.disable 1057:scim.status 1058:scim.read 1059:scim.write 1060:scim.notice 1061:scim.ambiguous
 1110:scim.refused 1111:scim.unmatched 1112:scim.token-lost
 1074:proxy.put 1075:proxy.read 1076:proxy.list 1077:proxy.delete 1078:secret.use 1079:proxy.echo
-1100:person.no-owner
+1100:person.no-owner 1101:person.owner
 """
 NAMES = {int(number): name for number, name in (entry.split(":") for entry in NAMES_TEXT.split())}
 LINK = "report.consistency-proof"  # from checkpoint.txt to the checkpoint of report.tlog-proof; earlier releases wrote none
