@@ -86,6 +86,10 @@ BUILT_IN_CONTROLS = {
     "6672896457a8ec11ea50e6056eaf6e266ae4913cf1125a9ae9ecd760242487d8",  # hipaa, format 3
     "4969bd627028578a69219ec720b7d01cd5a4906b48d925d0a23525e6e6e9fddb",  # pci, format 3
     "9b155eaefab66146008ed07eac3e4cdddff07ed35ff789d252d123a97ff50870",  # gdpr, format 3
+    "f70db3f07fef22c8fc24b841ce77809d807ea013a090f4aee42dcdf4fe6622dd",  # soc2, format 3
+    "8fb747b22436048b6197677ec5fb1329f2e4e6facb3b8adc1486ed5bb10c5778",  # hipaa, format 3
+    "788305f5b4f4d87ea26d19b5a690429200514ad9d0202c6aaa118fb2e0db80dd",  # pci, format 3
+    "13a2f7da02c586b506c58d265fb232a773c50c9a7f5210d4e00c67430d0211a8",  # gdpr, format 3
 }
 # A record has only the number of its operation. Numbers and names never change.
 NAMES_TEXT = """
