@@ -316,7 +316,7 @@ pub(super) static CAPS: &[Cap] = &[
         name: "distinct-people",
         max: limits::DISTINCT_PAIRS_MAX,
         command: "entity duplicates",
-        remedy: "give different people different names and addresses: these decisions cannot be removed",
+        remedy: "let people log in through one provider only: these decisions cannot be removed",
         measure: |state, meter| meter.total(state.areas.people.distinct_count()),
     },
     Cap {

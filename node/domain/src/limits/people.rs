@@ -10,14 +10,12 @@ pub const PROFILE_GROUPS_BYTES_MAX: usize = 32 << 10;
 pub const PROFILE_FORMER_NAMES_MAX: usize = 8;
 /// Most authentication methods in a profile.
 pub const PROFILE_FACTORS_MAX: usize = 16;
-/// Most pairs of logins that were declared different people.
+/// Most pairs of logins that were declared different people, together with the logins whose owner, or lack of one, is recorded.
 pub const DISTINCT_PAIRS_MAX: usize = 100_000;
 /// Most pairs in a list of likely duplicates.
 pub const LISTED_DUPLICATES_MAX: usize = 1_000;
 /// Most logins from which one login was unlinked without a confirmation.
 pub const FORMER_LOGINS_MAX: usize = 256;
-/// Most logins whose owner, or lack of one, is recorded.
-pub const OWNERSHIPS_MAX: usize = 200_000;
 /// Most linked logins whose owners are accepted by the upgrade, which must fit into one decision. The others accept them themselves.
 pub const LINKS_ACCEPTED_AT_UPGRADE_MAX: usize = 5_000;
 /// Most bytes of admissions that one decision records. That is enough for about 10,000 workloads.

@@ -164,7 +164,7 @@ impl State {
             Item { is_active: self.can_log_in(&other), ..item(ItemKind::Duplicate, &other, &other, detail) }
         });
         let unowned =
-            person.principals.iter().filter_map(|login| self.unowned(login)).map(|UnownedLogin { login, providers }| {
+            person.principals.iter().filter_map(|login| self.unowned_leaver(login)).map(|UnownedLogin { login, providers }| {
                 let detail =
                     format!("they may also have an account at {}: {}", providers.join(" or "), self.how_to_settle(&login));
                 Item { is_active: true, ..item(ItemKind::Duplicate, &login, &login, detail) }

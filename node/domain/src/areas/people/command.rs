@@ -4,7 +4,7 @@ use super::{DistinctPair, LoginProfile, Ownership, ProviderChange, RoleHistory};
 use crate::areas::administration::Grantee;
 use crate::areas::entities::ENTITIES_FOLDER;
 use crate::areas::{Described, Recorded};
-use crate::ids::{IdentityName, PrincipalName};
+use crate::ids::{IdentityName, PrincipalName, Stamp};
 use crate::operation::Operation;
 use crate::record::AuditTarget;
 use proto_record::codec;
@@ -53,6 +53,8 @@ pub enum PeopleEvent {
     },
     OwnerAccepted(Arc<Ownership>),
     NoOwnerConfirmed(Arc<Ownership>),
+    /// A cluster that has an identity provider was upgraded at this time to the first level at which logins need owners.
+    OwnersRequired(Stamp),
 }
 
 impl Described for PeopleCommand {
@@ -70,7 +72,7 @@ impl Recorded for PeopleEvent {
     fn operation(&self) -> Operation {
         match self {
             Self::ProfileSet(_) | Self::ProfileForgotten(_) | Self::FormerLoginsSet { .. } => Operation::PersonUpdate,
-            Self::OwnerAccepted(_) => Operation::PersonOwner,
+            Self::OwnerAccepted(_) | Self::OwnersRequired(_) => Operation::PersonOwner,
             Self::NoOwnerConfirmed(_) => Operation::PersonNoOwner,
             Self::LoginRefused { .. } => Operation::LoginCause,
             Self::MarkedDistinct { .. } => Operation::PersonDistinct,
@@ -86,6 +88,7 @@ impl Recorded for PeopleEvent {
             Self::ProfileForgotten(principal) | Self::FormerLoginsSet { login: principal, .. } => principal.as_str(),
             Self::LoginRefused { subject, .. } | Self::MarkedDistinct { subject, .. } => subject,
             Self::OwnerAccepted(ownership) | Self::NoOwnerConfirmed(ownership) => ownership.login.as_str(),
+            Self::OwnersRequired(_) => ENTITIES_FOLDER,
             Self::RoleWritten(history) => history.issuer.as_str(),
             Self::RoleDeleted(issuer) => issuer.as_str(),
             Self::ProviderChanged(change) => change.role.parts().1,

@@ -16,6 +16,7 @@ pub enum PeopleRow {
     ProviderChange(Arc<ProviderChange>),
     FormerLogins(PrincipalName, Vec<PrincipalName>),
     Ownership(Arc<Ownership>),
+    OwnersRequired(Stamp),
 }
 
 /// What a provider stated at the last login of a principal. It outlives the role and the entity, so that audit records keep their names.

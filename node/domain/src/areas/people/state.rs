@@ -20,6 +20,7 @@ pub struct People {
     /// Invariant: symmetric, and no list is empty.
     former_logins: Table<FormerLoginRows>,
     ownerships: Table<OwnershipRows>,
+    owners_required: Table<OwnersRequiredRow>,
 }
 
 schemas! {
@@ -30,6 +31,7 @@ schemas! {
     ProviderChangeRows = |_: &Grantee, change: &Arc<ProviderChange>| PeopleRow::ProviderChange(change.clone());
     FormerLoginRows = |login: &PrincipalName, former: &Vec<PrincipalName>| PeopleRow::FormerLogins(login.clone(), former.clone());
     OwnershipRows = |_: &PrincipalName, ownership: &Arc<Ownership>| PeopleRow::Ownership(ownership.clone());
+    OwnersRequiredRow = |_: &(), since: &Stamp| PeopleRow::OwnersRequired(*since);
 }
 
 impl People {
@@ -53,8 +55,9 @@ impl People {
         self.distinct.get(&DistinctPair::key(first, second)).map(|pair| pair.created)
     }
 
+    /// How many decisions tell people apart.
     pub(crate) fn distinct_count(&self) -> usize {
-        self.distinct.len()
+        self.distinct.len() + self.ownerships.len()
     }
 
     /// The logins that were linked to this one, and whose split nobody has confirmed.
@@ -71,8 +74,9 @@ impl People {
         self.ownerships.get(login).map(|ownership| &**ownership)
     }
 
-    pub(crate) fn ownership_count(&self) -> usize {
-        self.ownerships.len()
+    /// `None` if logins have needed owners for as long as the cluster has had an identity provider.
+    pub(crate) fn owners_required_since(&self) -> Option<Stamp> {
+        self.owners_required.get(&()).copied()
     }
 
     pub(crate) fn role(&self, issuer: &IdentityName) -> Option<&RoleHistory> {
@@ -111,6 +115,9 @@ impl Area for People {
             PeopleEvent::OwnerAccepted(ownership) | PeopleEvent::NoOwnerConfirmed(ownership) => {
                 self.ownerships.put(ownership.login.clone(), ownership.clone(), digest);
             }
+            PeopleEvent::OwnersRequired(since) => {
+                self.owners_required.put((), *since, digest);
+            }
             PeopleEvent::LoginRefused { .. } => {}
         }
         Ok(())
@@ -123,7 +130,8 @@ impl Area for People {
         let former = self.former_logins.iter().map(|(login, former)| PeopleRow::FormerLogins(login.clone(), former.clone()));
         let roles = self.roles.values().cloned().map(PeopleRow::Role);
         let ownerships = self.ownerships.values().cloned().map(PeopleRow::Ownership);
-        profiles.chain(distinct).chain(roles).chain(changes).chain(former).chain(ownerships)
+        let required = self.owners_required_since().map(PeopleRow::OwnersRequired);
+        profiles.chain(distinct).chain(roles).chain(changes).chain(former).chain(ownerships).chain(required)
     }
 
     fn load_row(&mut self, row: PeopleRow) {
@@ -133,6 +141,7 @@ impl Area for People {
             PeopleRow::Role(history) => self.roles.load(history.issuer.clone(), history),
             PeopleRow::ProviderChange(change) => self.provider_changes.load(change.role.clone(), change),
             PeopleRow::FormerLogins(login, former) => self.former_logins.load(login, former),
+            PeopleRow::OwnersRequired(since) => self.owners_required.load((), since),
             PeopleRow::Ownership(ownership) => self.ownerships.load(ownership.login.clone(), ownership),
         }
     }

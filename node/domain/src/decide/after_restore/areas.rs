@@ -275,6 +275,7 @@ fn assess_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
         | E::RoleWritten(_)
         | E::RoleDeleted(_)
         | E::FormerLoginsSet { .. }
+        | E::OwnersRequired(_)
         | E::ProviderChanged(_)
         | E::ProviderChangeCleared(_) => Ignore,
     }

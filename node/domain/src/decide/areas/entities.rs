@@ -135,9 +135,30 @@ fn decide_changes(ctx: &RequestContext<'_>, operation: Operation, subject: &str,
         ctx.check_grants_to(grantees.first().filter(|_| grantees.len() == 1), &Vec::from_iter(granted), &[], flags)?;
     }
     ctx.check_entities_keep_caller_disabled(&after)?;
+    check_no_readmission(before, &after, changes)?;
     ctx.check_policy_removal(&lost_policies(ctx.state, &after, changes))
         .map_err(|denial| denial.with_detail(&removal_hint(ctx, &after, changes)))?;
     changed_result(operation, subject, changes.clone())
+}
+
+/// Refuses a link or merge that would take a login out of a disabled entity. Neither says that it admits someone.
+fn check_no_readmission(before: &Entities, after: &Entities, changes: &[Change]) -> Result<(), Rejection> {
+    for change in changes {
+        let Change::Put(entry) = change else { continue };
+        for login in entry.alias().into_iter().flat_map(|alias| &alias.principals) {
+            if let (Some((old, was)), Some((new, is))) = (before.entity_for(login), after.entity_for(login))
+                && old.id != new.id
+                && was.disabled
+                && !is.disabled
+            {
+                return Err(Rejection::invalid(format!(
+                    "{login} is disabled, and this would admit it again: if that is right, run `holdfast entity enable {}` first",
+                    was.name
+                )));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// How to propose the removal of the deny rules that these changes take from an entity or group.

@@ -111,11 +111,16 @@ impl State {
     /// The records that accept every link which exists, for the upgrade to the first level that tells accepted links from others.
     pub(crate) fn accept_current_links(&self) -> Vec<Event> {
         let aliases = self.areas.entities.entries().filter_map(|entry| entry.alias());
-        let ownerships = aliases.flat_map(|alias| &alias.principals).filter_map(|login| {
+        let mut logins: Vec<&PrincipalName> = aliases.flat_map(|alias| &alias.principals).collect();
+        // Local users come first, in case not all fit.
+        logins.sort_by_key(|login| login.as_str().contains('/'));
+        let ownerships = logins.into_iter().filter_map(|login| {
             let owners: Vec<_> = self.linked_accounts(login).into_iter().map(|account| account.login).collect();
             (!owners.is_empty()).then(|| Ownership { login: login.clone(), owners, absences: Vec::new(), updated: self.stamp() })
         });
-        ownerships.take(limits::LINKS_ACCEPTED_AT_UPGRADE_MAX).map(accepted_event).collect()
+        let required =
+            (!self.providers().is_empty()).then(|| Event::Area(AreaEvent::People(PeopleEvent::OwnersRequired(self.stamp()))));
+        required.into_iter().chain(ownerships.take(limits::LINKS_ACCEPTED_AT_UPGRADE_MAX).map(accepted_event)).collect()
     }
 }
 
@@ -146,14 +151,16 @@ fn acceptances(state: &State, pairs: Vec<[&PrincipalName; 2]>, now: Stamp) -> Re
 /// What is recorded about a login, without what no longer applies.
 fn editable(state: &State, login: &PrincipalName, now: Stamp) -> Result<Ownership, Rejection> {
     let people = &state.areas.people;
-    if people.ownership(login).is_none() && people.ownership_count() >= limits::OWNERSHIPS_MAX {
-        return Err(Rejection::Limit(format!("the limit of {} logins with a recorded owner is reached", limits::OWNERSHIPS_MAX)));
+    if people.ownership(login).is_none() && people.distinct_count() >= limits::DISTINCT_PAIRS_MAX {
+        return Err(Rejection::Limit(format!("the limit of {} decisions about people is reached", limits::DISTINCT_PAIRS_MAX)));
     }
     let providers = state.providers();
-    let absences = state.login_ownership(login).into_iter().flat_map(|it| &it.absences);
+    let stored = state.login_ownership(login).filter(|it| !state.may_be_reassigned(login, it.updated));
+    let absences = stored.into_iter().flat_map(|it| &it.absences);
+    let is_current = |owner: &PrincipalName| stored.is_some_and(|it| !state.may_be_reassigned(owner, it.updated));
     Ok(Ownership {
         login: login.clone(),
-        owners: state.owners(login).into_iter().map(|owner| owner.login).collect(),
+        owners: state.owners(login).into_iter().map(|owner| owner.login).filter(is_current).collect(),
         absences: absences.filter(|absence| providers.contains(&absence.provider)).cloned().collect(),
         updated: now,
     })

@@ -42,6 +42,11 @@ impl State {
         change.is_by_unrestricted && !self.requires_approvals()
     }
 
+    /// Whether new logins through this role are tied to the authors of a change that the cluster does not trust.
+    pub(crate) fn needs_provider_confirmation(&self, role: &Grantee) -> bool {
+        self.unconfirmed_change(role).is_some_and(|change| !self.is_trusted_change(change))
+    }
+
     /// The principals who could have obtained this token by changing an identity provider.
     pub(crate) fn provider_authors(&self, token: &Token) -> Vec<&PrincipalName> {
         self.provider_changes_behind(token).into_iter().flat_map(|change| &change.authors).collect()

@@ -7,9 +7,10 @@
 //! - Someone has confirmed that a login's holder has no account at a provider. That tells it from everyone but the witness.
 //! - An impartial administrator has separated the pair.
 
+use crate::areas::administration::Grantee;
 use crate::areas::people::{Absence, Ownership};
 use crate::identity::LoginSource;
-use crate::ids::PrincipalName;
+use crate::ids::{PrincipalName, Stamp};
 use crate::operation::SAFE_DEFAULTS_LEVEL;
 use crate::state::State;
 
@@ -77,13 +78,16 @@ impl State {
         self.proves_apart(&self.evidence(one), &self.evidence(other))
     }
 
-    /// `None` for a workload, or a name that only tokens have. A deleted user is still local, because their requests outlive them.
+    /// `None` for a workload, or a name that only tokens have. A deleted user or role keeps its source, because requests outlive it.
     pub(crate) fn source(&self, login: &PrincipalName) -> Option<Source> {
         match self.identity.login_source(login) {
             Some(LoginSource::User(_)) => Some(Source::Local),
             Some(LoginSource::Issuer(issuer)) if issuer.is_interactive() => Some(Source::Provider(self.provider_path_of(issuer))),
             Some(_) => None,
-            None => self.areas.credentials.history(login).map(|_| Source::Local),
+            None => match self.areas.people.profile(login) {
+                Some(profile) => Some(Source::Provider(profile.provider.clone())),
+                None => self.areas.credentials.history(login).map(|_| Source::Local),
+            },
         }
     }
 
@@ -108,14 +112,14 @@ impl State {
         let linked = self.areas.entities.all_logins_of(login);
         let is_deleted = self.identity.login_source(login).is_none();
         let owners = ownership.owners.iter().filter(|owner| is_deleted || linked.contains(*owner));
-        owners.filter(|owner| !self.may_be_reassigned(owner, ownership.updated)).filter_map(|owner| self.account(owner)).collect()
+        owners.filter(|owner| !self.is_outdated(owner, ownership.updated)).filter_map(|owner| self.account(owner)).collect()
     }
 
     /// What is recorded about this login, unless its name has passed to someone else since.
     pub(crate) fn login_ownership(&self, login: &PrincipalName) -> Option<&Ownership> {
         let ownership = self.areas.people.ownership(login)?;
         let is_newer = self.login_exists_since(login).is_some_and(|since| ownership.updated < since);
-        (!is_newer && !self.may_be_reassigned(login, ownership.updated)).then_some(ownership)
+        (!is_newer && !self.is_outdated(login, ownership.updated)).then_some(ownership)
     }
 
     /// Whether it is proven which account the login's holder has at this provider, or that they have none.
@@ -123,6 +127,13 @@ impl State {
         let evidence = self.evidence(login);
         evidence.accounts.iter().any(|account| account.provider == provider)
             || evidence.absences.iter().any(|absence| absence.provider == provider && absence.witnesses.is_empty())
+    }
+
+    /// Whether a login may be another person's than at `since`. Until a change of its provider is confirmed, the evidence stays:
+    /// without it, nobody might be independent enough to confirm the change.
+    fn is_outdated(&self, login: &PrincipalName, since: Stamp) -> bool {
+        self.may_be_reassigned(login, since)
+            && !Grantee::from_principal(login).is_some_and(|role| self.needs_provider_confirmation(&role))
     }
 
     fn evidence(&self, login: &PrincipalName) -> Evidence<'_> {

@@ -2,10 +2,12 @@
 //! the provider reports that its owner has left.
 
 use super::likeness::Source;
-use crate::identity::user_principal;
+use crate::areas::administration::Grantee;
+use crate::identity::{Issuer, user_principal};
 use crate::ids::PrincipalName;
+use crate::operation::SAFE_DEFAULTS_LEVEL;
 use crate::state::State;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// A login that may belong to anyone at some identity providers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,27 +18,48 @@ pub struct UnownedLogin {
     pub providers: Vec<String>,
 }
 
-/// For an ordered pair of providers, the enabled logins at the first that are not settled at the second.
-type Unsettled<'a> = BTreeMap<[String; 2], Vec<&'a PrincipalName>>;
-
 impl State {
     /// The enabled logins that are not settled. Between two providers, settling the people of one settles all pairs, so only the
-    /// side with fewer is listed.
+    /// side with fewer logins is listed.
     #[must_use]
     pub fn unowned_logins(&self) -> Vec<UnownedLogin> {
         let providers = self.providers();
-        let unsettled = self.unsettled_between(&providers);
-        let users = self.identity.users().map(|user| user_principal(&user.name));
-        let at_providers: BTreeSet<PrincipalName> = unsettled.values().flatten().copied().cloned().collect();
-        let logins = users.chain(at_providers).filter(|login| self.can_log_in(login));
-        logins.filter_map(|login| self.unowned_among(&login, &providers, &unsettled)).collect()
+        let mut found = Vec::new();
+        for login in self.identity.users().map(|user| user_principal(&user.name)) {
+            if self.can_log_in(&login) && self.owners(&login).is_empty() {
+                found.extend(self.unowned_at(&login, &providers));
+            }
+        }
+        for own in &providers {
+            let others = self.larger_unsettled_providers(own);
+            let logins = self.logins_at(own).filter(|login| !others.is_empty() && self.can_log_in(login));
+            found
+                .extend(logins.filter(|login| self.account(login).is_some()).filter_map(|login| self.unowned_at(login, &others)));
+        }
+        found
     }
 
     /// The entry that `unowned_logins` has for this login, or would have if it were enabled.
     #[must_use]
     pub fn unowned(&self, login: &PrincipalName) -> Option<UnownedLogin> {
-        let providers = self.providers();
-        self.unowned_among(login, &providers, &self.unsettled_between(&providers))
+        match self.source(login)? {
+            Source::Local => self.unowned_at(login, &self.providers()).filter(|_| self.owners(login).is_empty()),
+            Source::Provider(own) => self.unowned_at(login, &self.larger_unsettled_providers(&own)),
+        }
+    }
+
+    /// Like `unowned`, for the checklist of an offboarding. It does not reopen one that ended before a login needed an owner there.
+    pub(in crate::state) fn unowned_leaver(&self, login: &PrincipalName) -> Option<UnownedLogin> {
+        self.identity.login_source(login)?;
+        let mut unowned = self.unowned(login)?;
+        if let Some(ended) = self.access_ended(login) {
+            let people = &self.areas.people;
+            let is_older = |role: &&Issuer| people.role(&role.name).is_none_or(|history| history.updated < ended);
+            let older: BTreeSet<String> =
+                self.identity.issuers().filter(is_older).map(|role| self.provider_path_of(role)).collect();
+            unowned.providers.retain(|provider| older.contains(provider) && people.owners_required_since() < Some(ended));
+        }
+        (!unowned.providers.is_empty()).then_some(unowned)
     }
 
     /// The command that settles whose login this is. The sentence has no capital letter or period.
@@ -45,10 +68,20 @@ impl State {
         let owners = self.owners(login);
         let linked = self.linked_accounts(login);
         if let Some(owner) = linked.iter().find(|it| !owners.iter().any(|owner| owner.provider == it.provider)) {
+            let change = Grantee::from_principal(&owner.login).filter(|role| self.needs_provider_confirmation(role));
+            let first = change.map_or_default(|role| {
+                format!("confirm the provider with `holdfast issuer confirm {} --propose`; then ", role.parts().1)
+            });
             let label = self.label(&owner.login);
             return format!(
-                "{label} must accept the link, by running `holdfast entity link {} {login}` with that login",
+                "{first}{label} must accept the link, by running `holdfast entity link {} {login}` with that login",
                 owner.login
+            );
+        }
+        if self.members.level() < SAFE_DEFAULTS_LEVEL {
+            return format!(
+                "link it with `holdfast entity link THEIR_EMAIL {login}`; if it has no owner, separate the pair with `holdfast entity \
+                 distinct`, or finish the upgrade of the cluster"
             );
         }
         let is_witnessed =
@@ -69,12 +102,11 @@ impl State {
             Some(Source::Local) => self.owners(login).pop().map_or_else(|| login.clone(), |owner| owner.login),
             _ => login.clone(),
         });
-        let [one, other] =
-            if self.source(&other) == Some(Source::Local) || (self.account(&one).is_some() && self.unowned(&other).is_some()) {
-                [other, one]
-            } else {
-                [one, other]
-            };
+        let is_swapped = match (self.account(&one), self.account(&other)) {
+            (Some(own), Some(others)) => self.is_smaller(&others.provider, &own.provider),
+            (own, _) => own.is_some(),
+        };
+        let [one, other] = if is_swapped { [other, one] } else { [one, other] };
         Some((one, self.account(&other)?.provider))
     }
 
@@ -83,32 +115,25 @@ impl State {
         self.identity.issuers().filter(|issuer| issuer.is_interactive()).map(|issuer| self.provider_path_of(issuer)).collect()
     }
 
-    fn unowned_among(
-        &self,
-        login: &PrincipalName,
-        providers: &BTreeSet<String>,
-        unsettled: &Unsettled<'_>,
-    ) -> Option<UnownedLogin> {
-        let source = self.source(login)?;
-        let count = |at: &String, other: &String| unsettled.get(&[at.clone(), other.clone()]).map_or(0, Vec::len);
-        let is_its_turn = |other: &String| match &source {
-            Source::Local => self.owners(login).is_empty(),
-            Source::Provider(own) => count(other, own) > 0 && (count(own, other), own) < (count(other, own), other),
-        };
-        let open = providers.iter().filter(|provider| is_its_turn(provider) && !self.is_settled_at(login, provider));
-        let providers: Vec<String> = open.cloned().collect();
+    fn unowned_at(&self, login: &PrincipalName, providers: &BTreeSet<String>) -> Option<UnownedLogin> {
+        let providers: Vec<String> = providers.iter().filter(|provider| !self.is_settled_at(login, provider)).cloned().collect();
         (!providers.is_empty()).then(|| UnownedLogin { login: login.clone(), providers })
     }
 
-    fn unsettled_between(&self, providers: &BTreeSet<String>) -> Unsettled<'_> {
-        let mut unsettled = Unsettled::new();
-        let profiles = (providers.len() > 1).then(|| self.areas.people.profiles()).into_iter().flatten();
-        for login in profiles.map(|profile| &profile.principal).filter(|login| self.can_log_in(login)) {
-            let Some(account) = self.account(login) else { continue };
-            for other in providers.iter().filter(|other| !self.is_settled_at(login, other)) {
-                unsettled.entry([account.provider.clone(), other.clone()]).or_default().push(login);
-            }
-        }
-        unsettled
+    /// The providers with more logins than `own`, of which some are not settled at `own`.
+    fn larger_unsettled_providers(&self, own: &str) -> BTreeSet<String> {
+        let is_unsettled =
+            |login: &PrincipalName| self.can_log_in(login) && self.account(login).is_some() && !self.is_settled_at(login, own);
+        let mut providers = self.providers();
+        providers.retain(|other| other != own && self.is_smaller(own, other) && self.logins_at(other).any(is_unsettled));
+        providers
+    }
+
+    fn is_smaller(&self, one: &str, other: &str) -> bool {
+        (self.logins_at(one).count(), one) < (self.logins_at(other).count(), other)
+    }
+
+    fn logins_at<'a>(&'a self, provider: &'a str) -> impl Iterator<Item = &'a PrincipalName> {
+        self.areas.people.profiles().filter(move |profile| profile.provider == provider).map(|profile| &profile.principal)
     }
 }

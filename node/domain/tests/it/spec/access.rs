@@ -129,7 +129,9 @@ fn each_operation_needs_its_own_capability() {
     ];
     let every = "read create update list metadata delete destroy tokens policies environments audit cluster";
     for (capability, request) in cases {
-        let others: &'static str = every.split(' ').filter(|word| *word != capability).collect::<Vec<_>>().join(" ").leak();
+        // Auditors read policies too.
+        let is_enough = |word: &str| word == capability || (capability, word) == ("policies", "audit");
+        let others: &'static str = every.split(' ').filter(|word| !is_enough(word)).collect::<Vec<_>>().join(" ").leak();
         given([granted("ana", capability, "*"), granted("bob", others, "*"), added("a", 1)])
             .when("ana", request())
             .then_is_done();

@@ -158,6 +158,8 @@ impl Settings {
     /// Whether the role, after this update, gives policies to everyone whom the provider knows. That may be the whole world.
     fn grants_to_any_account(&self, update: &Value) -> Result<bool, String> {
         let mut claims = parse_bound(update.get(REQUIRED_CLAIMS).unwrap_or(&self.role[REQUIRED_CLAIMS]))?;
+        // These say how, when or for which client someone logged in, which every account can do.
+        claims.retain(|name, _| !["amr", "acr", "azp", "auth_time"].contains(&name.as_str()));
         if self.role["bound_claims_type"] == "glob" {
             claims.values_mut().for_each(|wanted| *wanted = as_patterns(wanted));
         }

@@ -105,8 +105,8 @@ impl Setup {
             // The cluster may have no public URL.
             request.redirect_uris.push(format!("{server}/ui/"));
         }
-        // Someone who only maps another group expects no login.
-        let link = if !self.no_link && (self.link.is_given() || !request.client_secret.is_empty()) {
+        // Someone who only maps another group, or renews the secret, expects no login.
+        let link = if !self.no_link && (self.link.is_given() || !present.enabled) {
             Link::prepare(&client, mount, &self.link, self.link.is_given()).await?
         } else {
             None

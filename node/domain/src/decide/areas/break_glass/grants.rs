@@ -146,33 +146,32 @@ pub(super) fn check_review(ctx: &RequestContext<'_>, incident: &Incident) -> Res
 }
 
 /// Callers with `governance` may review too. Otherwise a requester whose reviewers have left could never request again.
-fn why_not_reviewer(ctx: &RequestContext<'_>, incident: &Incident) -> Option<&'static str> {
+fn why_not_reviewer(ctx: &RequestContext<'_>, incident: &Incident) -> Option<String> {
     let state = ctx.state;
     let token = &**ctx.token;
     let request = &incident.request;
     let profile = &request.profile;
     let who = &token.principal;
-    let is_requester = match request.kind {
-        RequestKind::Root => state.lineage(token).any(|token| is_from_root_token(ctx, incident, token.accessor)),
-        _ => {
-            let requester = Party::named(&request.requester).since(request.requested);
-            state.tie(Purpose::IncidentReview, Party::holding(token), requester).is_some()
-        }
-    };
+    let requester = Party::named(&request.requester).since(request.requested);
+    if request.kind != RequestKind::Root
+        && let Some(tie) = state.tie(Purpose::IncidentReview, Party::holding(token), requester)
+    {
+        return Some(format!("a person other than the requester must, and {}", state.explain_tie(&tie, "")));
+    }
+    let is_requester =
+        request.kind == RequestKind::Root && state.lineage(token).any(|token| is_from_root_token(ctx, incident, token.accessor));
     let is_named = profile.all_reviewers().contains(&who) && readiness::is_present(state, profile, who);
     let is_reviewer = people::is_login(token) && (is_named || groups::reviews_as_member(state, profile, who, &request.requester));
     if is_requester || state.restricting_grant(&token.accessor).is_some() {
-        Some(
-            "a person other than the requester must, with a login that the requester did not create and that no reset ties to theirs",
-        )
+        Some("a person other than the requester must, with a login that the requester did not create".to_owned())
     } else if !is_reviewer
         && state.has_indirect_login(token)
         && !(people::is_login(token) && readiness::is_present(state, profile, who))
     {
-        Some("a person must, not a machine")
+        Some("a person must, not a machine".to_owned())
     } else {
         (!is_reviewer && !people::governs(ctx, profile))
-            .then_some("only the profile's reviewers and callers with governance on it can")
+            .then(|| "only the profile's reviewers and callers with governance on it can".to_owned())
     }
 }
 

@@ -66,12 +66,6 @@ fn put_entity(found: Option<&Arc<Entry>>, command: &NamedCommand, settings: &Ent
 fn link(ctx: &RequestContext<'_>, entity: &Entry, principal: &PrincipalName, id: EntityId) -> Plan {
     let state = ctx.state;
     let entities = &ctx.state.areas.entities;
-    let disabled = entities.entity_for(principal).map(|(_, own)| own).filter(|own| own.disabled);
-    if let Some(Entity { name, .. }) = disabled.filter(|_| entity.entity().is_some_and(|target| !target.disabled)) {
-        return Err(Rejection::invalid(format!(
-            "{principal} is disabled, and this link would admit it again: if that is right, run `holdfast entity enable {name}` first"
-        )));
-    }
     let (found, alias) = match entities.alias_for(principal) {
         Some((entry, alias)) => (Some(entry), Alias { of: entity.id, ..alias.clone() }),
         None => {

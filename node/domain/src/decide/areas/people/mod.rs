@@ -24,8 +24,10 @@ use std::sync::Arc;
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &PeopleCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
-    if !(matches!(command, PeopleCommand::ConfirmNoOwner { .. }) && ctx.is_own_login() && may_vouch(ctx.state, ctx.token)) {
-        ctx.permit_system(Capability::Identities, &subject)?;
+    match command {
+        PeopleCommand::ListDuplicates => ctx.permit_system_read(Capability::Identities, &subject)?,
+        PeopleCommand::ConfirmNoOwner { .. } if ctx.is_own_login() && may_vouch(ctx.state, ctx.token) => {}
+        _ => ctx.permit_system(Capability::Identities, &subject).map(drop)?,
     }
     ctx.state.check_level(operation)?;
     let events = match command {

@@ -26,6 +26,16 @@ pub(super) fn deactivate(ctx: &RequestContext<'_>, user: &mut ScimUser, was_acti
     // Two matches can share an entity, so each departure sees the effects of the earlier ones.
     let mut after = state.clone();
     for found in &matches {
+        // The leaver who has seen this token could otherwise lock the whole team out.
+        if state.areas.scim.owns(ctx.token)
+            && state.has_creator_left(ctx.token)
+            && after.are_last_administrators(&found.person.principals, now)
+        {
+            return Err(Rejection::invalid(format!(
+                "the creator of this SCIM token has left, so it cannot disable the last administrator: replace it with `holdfast scim enable {}`",
+                user.mount
+            )));
+        }
         let ended = after.departure_by(DecidedBy::Provider, ctx.context, &found.person, &cause)?;
         after.fold_events(&ended, now, &ctx.token.principal)?;
         let is_ended_now = !ended.is_empty();

@@ -32,7 +32,10 @@ pub(super) fn reactivate(state: &State, user: &mut ScimUser) -> Vec<Event> {
             let changes = vec![Change::update(entry, EntryBody::Entity(Entity { disabled: false, ..entity.clone() }))];
             let enabled = EntitiesEvent::Changed { operation: Operation::EntityPut, subject: subject.clone(), changes };
             events.push(Event::Area(AreaEvent::Entities(enabled)));
-            "They can log in again.".to_owned()
+            let user = entities.principals_below(vec![id]).into_iter().find(|login| state.is_user_disabled(login));
+            let local = user
+                .map_or_default(|user| format!(" Their local user stays disabled until you run `holdfast user enable {user}`."));
+            format!("They can log in again.{local}")
         };
         let text =
             format!("The identity provider of the mount {} reactivated {}. {outcome}", user.mount, user.attributes.user_name);

@@ -89,7 +89,7 @@ fn apply(item: &str, action: Action) -> Request {
     ask(OffboardingCommand::Apply { name: principal("ana"), item: id(item), action })
 }
 
-fn end_access(login: &str) -> Request {
+pub(super) fn end_access(login: &str) -> Request {
     let command = AreaSystemCommand::Offboarding(OffboardingSystemCommand::EndAccess { principal: principal(login) });
     Box::new(|_| Command::System(Box::new(SystemCommand::Area(command))))
 }

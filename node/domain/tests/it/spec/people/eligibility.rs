@@ -22,6 +22,7 @@ fn world_with_staff() -> World {
         put_policy("writer", vec![rule("read create update identities", "*")]),
         ldap_role("ldap.groups.ops", Some("ops"), "approver"),
         create_user("paul", &["writer", "approver"]),
+        no_owner("paul"),
     ]);
     world.establish_all(POLICIES.map(|name| external_group(name, name)));
     world.and(logged_in("paul"))
@@ -43,11 +44,12 @@ fn populate(world: &mut World, rng: &mut Rng) -> Vec<&'static str> {
             false => done(create_user(who, &[*rng.pick(&POLICIES)]))(world),
         }
         logged_in(who)(world);
+        world.establish_all((!rng.once_in(3)).then(|| no_owner(who)));
     }
     for who in ["ana", "ben", "cat"] {
         let groups = Some(POLICIES.iter().filter(|_| rng.once_in(2)).map(|name| (*name).to_owned()).collect());
-        let username = (*rng.pick(&[who, who, "paul", "uma"])).to_owned();
-        done(sso_as(who, "people", Attributes { groups, username, mfa: rng.once_in(2), ..stated(who) }))(world);
+        let address = *rng.pick(&[who, who, who, "lea"]);
+        done(sso_as(who, "people", Attributes { groups, mfa: rng.once_in(2), ..stated(address) }))(world);
     }
     let groups: &'static [&'static str] = if rng.once_in(3) { &[] } else { &["ops"] };
     done(ldap("lea", groups, "lea@example.org"))(world);

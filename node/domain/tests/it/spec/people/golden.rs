@@ -55,6 +55,7 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         ("FormerLoginsSet", PeopleEvent::FormerLoginsSet { login: principal(ANA), former: vec![principal("ana")] }),
         ("OwnerAccepted", PeopleEvent::OwnerAccepted(ownership.clone())),
         ("NoOwnerConfirmed", PeopleEvent::NoOwnerConfirmed(ownership.clone())),
+        ("OwnersRequired", PeopleEvent::OwnersRequired(Stamp(11))),
     ];
     let rows = [
         ("Row/Profile", PeopleRow::Profile(profile)),
@@ -63,6 +64,7 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         ("Row/ProviderChange", PeopleRow::ProviderChange(change)),
         ("Row/FormerLogins", PeopleRow::FormerLogins(principal(ANA), vec![principal("ana")])),
         ("Row/Ownership", PeopleRow::Ownership(ownership)),
+        ("Row/OwnersRequired", PeopleRow::OwnersRequired(Stamp(11))),
     ];
     let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::People(event)))));
     let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::People(row))))));

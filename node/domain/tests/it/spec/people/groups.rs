@@ -48,10 +48,12 @@ fn valid_approvals(world: &World) -> usize {
     world.state.valid_approvals(world.state.areas().break_glass.incidents().next_back().unwrap(), world.now).len()
 }
 
-/// `ida` creates a user, keeps its password, and makes it a member by linking it to a member's entity.
+/// `ida` creates a user, keeps its password, and makes it a member by linking it to a member's entity. The root token accepts
+/// the links, so that only the creator ties them.
 fn planted(world: World, user: &'static str, member: &'static str) -> World {
     let world = world.and(by("ida", create_user(user, &["basic"])));
-    world.and(by("ida", on_entity(member, Action::Link(principal(user))))).and(logged_in(user))
+    let link = || on_entity(member, Action::Link(principal(user)));
+    world.and(by("ida", link())).and(done(link())).and(done(no_owner("ida"))).and(logged_in(user))
 }
 
 #[test]
@@ -80,7 +82,7 @@ fn a_member_of_both_groups_cannot_approve_their_own_request() {
 
 #[test]
 fn an_administrator_cannot_approve_her_own_request_with_members_that_she_added() {
-    let world = planted(with_profile(), "one", BEN).and(by("ida", on_entity(ANA, Action::Link(principal("ida")))));
+    let world = planted(with_profile(), "one", BEN).and(done(on_entity(ANA, Action::Link(principal("ida")))));
     world.and(by("ida", request())).when("one", approve()).then_fails_with("ida created the login of one");
 }
 

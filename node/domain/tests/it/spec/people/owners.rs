@@ -194,3 +194,36 @@ fn the_offboarding_of_an_unowned_user_stays_open() {
     assert_eq!(open(&team()), 1);
     assert_eq!(open(&team().and(done(no_owner("ada")))), 0);
 }
+
+#[test]
+fn the_upgrade_does_not_reopen_the_offboarding_of_a_user() {
+    let world = team_at(LEVEL_MIN)
+        .and(done(crate::spec::break_glass::disable("ada")))
+        .and(done(crate::spec::offboarding::end_access("ada")))
+        .migrated();
+    assert_eq!(world.state.items_of_kind(&world.state.leaver(&principal("ada")), ItemKind::Duplicate).len(), 0);
+}
+
+#[test]
+fn deleting_her_role_does_not_free_its_request() {
+    let world = team().and(done(create_user("dev", &["basic"]))).and(logged_in("dev"));
+    let world = planned(&world, "ana").and(done(identity(IdentityCommand::DeleteIssuer { name: called("oidc.people") })));
+    let world = world.and(done(put_policy("basic", vec![rule("read list promote approve", "*")])));
+    assert!(refusal(world, "dev").is_some_and(|why| why.contains("count as one person")));
+}
+
+#[test]
+fn an_owner_stays_known_until_a_new_provider_is_confirmed() {
+    let world = team().and(by("ana", link(ANA, "ada"))).and(by("ben", oidc_role("people", "https://other.example.org")));
+    assert_eq!(unowned(&world), [""; 0]);
+    assert_eq!(unowned(&world.and(done(oidc_role("people", "https://other.example.org")))), ["ada at ldap oidc"]);
+}
+
+#[test]
+fn a_link_or_merge_does_not_admit_a_disabled_login() {
+    let world = team().and(done(disable_entity(ANA))).and(done(on_entity("new", Action::PutEntity(EntitySettings::default()))));
+    let old = world.state.areas().entities.entity_for(&principal(ANA)).unwrap().1.name.clone();
+    for action in [Action::Link(principal(ANA)), Action::Merge(vec![old])] {
+        world.clone().when("ben", on_entity("new", action)).then_fails_with("this would admit it again");
+    }
+}

@@ -91,7 +91,7 @@ fn any_independent_approver_confirms_a_provider_as_it_was_proposed() {
 #[test]
 fn undoing_the_change_ends_the_tie_for_later_requests() {
     let world = moved(moved(world_with_staff(), OTHER).and(by("ana", propose_grant())), PROVIDER);
-    assert_refused(&world, "ida", "cannot approve it");
+    assert_refused(&world, "ida", "ida may hold a token of ana@example.org");
     assert_independent(&world);
 }
 

@@ -9,7 +9,7 @@ use crate::spec::capacity::{CapacityFixture, item};
 use crate::spec::guard::alerts;
 use node_domain::areas::offboarding::{self, ActionKind, Item, ItemKind, OffboardingCommand};
 use node_domain::areas::scim::{AttributeChange, Email, ScimCommand, ScimId, TextField, UserWrite};
-use node_domain::areas::{Area, AreaEvent, AreaRow};
+use node_domain::areas::{AreaEvent, AreaRow};
 use node_domain::decide::after_restore::{AfterRestore, Restore};
 use node_domain::state::StateRow;
 use node_domain::{Event, limits};

@@ -23,11 +23,11 @@ fn a_request_that_includes_the_reviewer_decides_nothing() {
 }
 
 #[test]
-fn nobody_reviews_their_other_login_whether_it_is_linked_or_only_looks_like_theirs() {
-    let named_ana = Attributes { username: "ana".into(), ..stated("ana") };
-    let world = team().and(done(sso_as("ana-sso", "people", named_ana)));
+fn nobody_reviews_their_other_login_whether_or_not_it_is_linked() {
+    let world = team().and(done(create_user("ada", &["admin"]))).and(logged_in("ada")).and(done(sso("ana-sso")));
     let other = "jwt/oidc.people/00uana-sso";
-    let world = world.when("ana", keep(&[other])).then_fails_with(OWN_ACCESS);
+    world.when("ada", keep(&[other])).then_fails_with("ada has no known owner");
+    let world = team().and(done(sso("ana-sso")));
     let world = world.and(done(on_entity(other, Action::Link(principal("ana")))));
     assert_eq!(names_in(&world, EntryState::Pending), ["ana", "ben", "cat"]);
     world.when("ana", keep(&[other])).then_fails_with(OWN_ACCESS).when("ben", keep(&[other])).then_is_done();
@@ -56,7 +56,7 @@ fn a_login_cannot_review_the_person_who_reset_its_password() {
     let password = PasswordHash { salt: [2; 16], hash: [2; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let reset = identity(IdentityCommand::SetPassword(PasswordChange { name: called("ben"), password, proven: None }));
     let world = team().and(by("ana", reset)).and(logged_in("ben"));
-    let world = world.when("ben", keep(&["ana"])).then_fails_with("ana reset your credentials");
+    let world = world.when("ben", keep(&["ana"])).then_fails_with("ana reset the credentials of ben");
     world.when("ben", keep(&["cat"])).then_is_done();
 }
 
