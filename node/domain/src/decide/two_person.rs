@@ -5,7 +5,6 @@
 
 mod admissions;
 mod control;
-mod oracle;
 mod owners;
 mod provider;
 mod reviewer;
@@ -17,7 +16,6 @@ mod wording;
 mod workload;
 
 pub use control::{Controller, Party};
-pub use oracle::Comparison;
 pub(crate) use splits::confirm_split;
 pub use table::{Link, Meeting, Purpose, Row, TIES};
 pub use ties::Tie;

@@ -4,7 +4,6 @@ mod admissions;
 mod approvals;
 mod duplicates;
 mod eligibility;
-mod former_models;
 mod golden;
 mod groups;
 mod idle;
