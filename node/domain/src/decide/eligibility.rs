@@ -74,9 +74,29 @@ impl State {
         // Consider users before their creators. Choosing an administrator first would rule out every user whom they created,
         // although those users are distinct from each other.
         names.sort_by_cached_key(|name| Reverse(self.login_controllers(name).len()));
+        let mut best = self.first_different(&names, enough);
+        // One login without a known owner rules out everyone from another source, so each source gets to go first.
+        let mut sources: Vec<_> = names.iter().map(|name| self.source(name)).collect();
+        sources.sort();
+        sources.dedup();
+        for first in sources.iter().filter(|_| sources.len() > 1) {
+            if best.0.len() >= enough {
+                break;
+            }
+            let mut names = names.clone();
+            names.sort_by_cached_key(|name| self.source(name) != *first);
+            let found = self.first_different(&names, enough);
+            if found.0.len() > best.0.len() {
+                best = found;
+            }
+        }
+        best
+    }
+
+    fn first_different<'a>(&self, names: &[&'a PrincipalName], enough: usize) -> (Vec<&'a PrincipalName>, Vec<String>) {
         let mut people = Vec::new();
         let mut reasons = Vec::new();
-        for name in names {
+        for name in names.iter().copied() {
             if people.len() >= enough {
                 break;
             }

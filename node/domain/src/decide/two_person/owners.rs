@@ -73,7 +73,12 @@ impl RequestContext<'_> {
         let ties =
             state.ties(Purpose::Headcount, Party::holding(self.token).with_tokens(now), Party::named(login).with_tokens(now));
         if let Some(tie) = ties.iter().find(|tie| tie.likeness != Some(Likeness::Unowned)) {
-            return Err(denied(format!("another person must, because {}", state.explain_tie(tie, ""))));
+            let why = if tie.is_same_entity() {
+                "it is your own login".to_owned()
+            } else {
+                state.explain_tie(tie, ": ask another colleague")
+            };
+            return Err(denied(format!("another person must, because {why}")));
         }
         state.check_approver_login(self.token, Assurance::Confirmation).map_err(|refusal| denied(refusal.to_string()))?;
         let names: BTreeSet<_> = ties.into_iter().map(|tie| tie.caller.name).collect();

@@ -4,7 +4,7 @@
 //! Whether a policy allows the approval is a separate question, which each kind answers first.
 
 use super::control::Party;
-use super::table::Purpose;
+use super::table::{Link, Meeting, Purpose};
 use super::ties::Tie;
 use crate::areas::administration::{AdminRequest, AdmissionSource, Workload};
 use crate::areas::changes::{Change, ChangeRequest};
@@ -123,7 +123,14 @@ impl RequestContext<'_> {
         let ApprovalRequest { kind, requested_by, creators, created, approved_by } = *request;
         let caller = Party::holding(self.token).with_tokens(now);
         let requester = Party::requester(requested_by, creators).with_tokens(now).since(created).with_any_session();
-        if let Some(tie) = state.tie(Purpose::Approval, caller, requester) {
+        // The author of a provider change is not trusted with the requester's inviter either.
+        let through_inviter = || {
+            let ties = state.ties(Purpose::Approval, caller, requester.with_any_creators_token());
+            ties.into_iter().find(|tie| tie.caller.link == Link::UntrustedChange && tie.row.meeting == Meeting::Person)
+        };
+        let is_changed = !state.provider_changes_behind(self.token).is_empty();
+        if let Some(tie) = state.tie(Purpose::Approval, caller, requester).or_else(|| is_changed.then(through_inviter).flatten())
+        {
             return Some(if tie.is_same_entity() {
                 format!("the requester of {} cannot approve it: another principal must", kind.noun())
             } else {

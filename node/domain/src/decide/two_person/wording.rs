@@ -20,7 +20,7 @@ impl State {
         }
         facts.extend(self.describe_meeting(tie));
         if facts.is_empty() {
-            facts.push(format!("both are {}", self.label(&caller.name)));
+            facts.push(format!("{} is the same login", self.label(&caller.name)));
         }
         let remedy = self.remedy(tie).map_or_default(|remedy| format!(". {remedy}"));
         format!("{}{instead}{remedy}", facts.join(", and "))

@@ -26,7 +26,7 @@ pub(crate) enum Likeness {
 }
 
 /// Where a person's login comes from.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Source {
     Local,
     /// The path of an auth mount.

@@ -70,6 +70,17 @@ impl ApiClient {
         self.change(step, request).await
     }
 
+    /// Whether the caller's token comes from a login at this mount.
+    pub(super) async fn is_logged_in_at(&mut self, mount: &str) -> bool {
+        let view = self.vault.services.view();
+        let times = self.vault.services.authn.clock.times(&view.state);
+        let Ok(request) = self.request(Method::GET, "auth/token/lookup-self", &Value::Null) else { return false };
+        let Ok(call) = Call::read(&self.vault.in_process, request, times).await else { return false };
+        let state = &view.state;
+        let token = call.token_and_ip().0.and_then(|hash| state.token(&hash));
+        token.is_some_and(|token| state.lineage(token).any(|it| state.provider_path(&it.principal).as_deref() == Some(mount)))
+    }
+
     /// Records that a change of this mount was refused as invalid, and returns the error.
     pub(super) async fn refuse(&mut self, mount: &str, why: String) -> Status {
         let times = self.vault.services.authn.clock.times(&self.vault.services.view().state);

@@ -59,6 +59,11 @@ impl Sso for SsoService {
         if find_mount(&mut api, mount).await?.is_null() {
             return Err(not_set_up());
         }
+        // Deleting the role revokes the caller's token, which would leave the mount half deleted.
+        if api.is_logged_in_at(mount).await {
+            let why = "you are logged in through this provider: log in as a local user or at another provider first";
+            return Err(api.refuse(mount, why.to_owned()).await);
+        }
         api.delete("delete the auth mount", &format!("sys/auth/{mount}")).await?;
         Ok(api.respond(v1::DeleteSsoResponse {}))
     }

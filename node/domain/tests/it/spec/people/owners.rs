@@ -227,3 +227,9 @@ fn a_link_or_merge_does_not_admit_a_disabled_login() {
         world.clone().when("ben", on_entity("new", action)).then_fails_with("this would admit it again");
     }
 }
+
+#[test]
+fn an_unowned_user_does_not_hide_the_people_at_a_provider_from_a_headcount() {
+    let names = ["ada", ANA, BEN].map(principal);
+    assert_eq!(team().state.different_people(names.iter().collect(), 3).0, [&names[1], &names[2]]);
+}

@@ -162,6 +162,17 @@ fn two_tokens_of_one_administrator_cannot_approve_for_each_other() {
     approval("una-created").then_is_done();
 }
 
+#[test]
+fn a_provider_change_ties_a_login_to_the_invitees_of_a_user_whom_its_author_reset() {
+    use crate::spec::guard::promotions::{approve, plan};
+    let world = with_user(staffed_company().and(done(sso("colleague"))), "max", "invitee", None);
+    let world = world.and(by("ida", oidc_role("people", "https://ida.example.org"))).and(done(sso("ben")));
+    let world = world.and(by("invitee", plan(&[("app/db", "app/db")])));
+    let id = world.state.guard().promotions.plans().next().unwrap().id;
+    world.clone().when("ben", approve(id)).then_is_done();
+    world.and(by("ida", new_password("max"))).when("ben", approve(id)).then_fails_with("ida reset the credentials of max");
+}
+
 const PAGE: &str = "\
 # Ties between logins
 
