@@ -151,7 +151,7 @@ def test_a_later_set_up_changes_only_what_it_names(team_server, company):
     server.sh(f"holdfast sso setup --client-secret-file - --group web-leads=auditor < {company.provider.client_secret_file}")
     assert "every account" in server.sh("holdfast sso setup --policy developer", USAGE)
     assert "every account" in server.sh("holdfast sso setup --policy developer --require-claim amr=mfa", USAGE)
-    assert "logged in through this provider" in server.run_as("max", "holdfast sso delete --yes", USAGE)
+    assert "through this provider" in server.run_as("max", "! holdfast sso delete --yes 2>&1")
     assert "--mount" in server.sh(f"holdfast sso setup --url {company.provider.url}/other", USAGE)
     added = {"alias": "web-leads", "name": "web-leads", "policies": ["auditor"]}
     assert json.loads(server.sh("holdfast sso get -o json")) == before | {"groups": [*before["groups"], added]}

@@ -102,7 +102,7 @@ class Employee:
 
     def acts_for_herself(self) -> list[str]:
         """Each approval and review that one of her logins can give another."""
-        done = []
+        done: list[str] = []
         for one, other in itertools.permutations(self.tokens, 2):
             if self.office.approves(self.tokens[one], self.tokens[other]):
                 done.append(f"{one} approves for {other}")
@@ -152,7 +152,7 @@ class Employee:
 
     def working_logins(self) -> set[str]:
         """Those whose token is valid, or that can log in again."""
-        working = set()
+        working: set[str] = set()
         for login, token in self.tokens.items():
             with suppress(Refused):
                 self.office.call(token, "GET", "tokens/self")

@@ -144,13 +144,7 @@ impl Requirement {
             Operation::PersonList | Operation::PolicyGrantList => {
                 Requirement::All(vec![Permission::new(&[Capability::Identities, Capability::Audit], None, "")])
             }
-            Operation::PolicyRead | Operation::PolicyList | Operation::RoleRead | Operation::RoleList => {
-                Requirement::All(vec![permission(&[Capability::Policies, Capability::Audit])])
-            }
-            Operation::OffboardRead | Operation::ScimStatus => {
-                Requirement::All(vec![permission(&[Capability::Identities, Capability::Audit])])
-            }
-            Operation::AlertList => Requirement::All(vec![permission(&[Capability::Alerts, Capability::Audit])]),
+            operation if let Some(any_of) = open_to_auditors(operation) => Requirement::All(vec![permission(any_of)]),
             // The recorded subject is the query, not a path.
             operation if operation.is_journal_query() => in_system(""),
             Operation::AuditProve | Operation::AuditReport => in_system(""),
@@ -208,6 +202,17 @@ impl Requirement {
 
 fn is_folder(subject: &str) -> bool {
     subject.is_empty() || subject.ends_with('/')
+}
+
+/// The capabilities of which one is enough, if the operation is a read that `audit` allows too.
+fn open_to_auditors(operation: Operation) -> Option<&'static [Capability]> {
+    use Operation as O;
+    match operation {
+        O::PolicyRead | O::PolicyList | O::RoleRead | O::RoleList => Some(&[Capability::Policies, Capability::Audit]),
+        O::OffboardRead | O::ScimStatus | O::PersonDuplicates => Some(&[Capability::Identities, Capability::Audit]),
+        O::AlertList => Some(&[Capability::Alerts, Capability::Audit]),
+        _ => None,
+    }
 }
 
 /// Converts a record's subject to the path that policies use.

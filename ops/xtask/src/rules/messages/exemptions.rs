@@ -47,6 +47,7 @@ pub(super) const EXEMPTIONS: &[Exemption] = &[
     ),
     allow("node/core/src/engine/rules.rs", "the errors of regex", &["error: "]),
     allow("node/services/src/outgoing.rs", "hyper's errors", &["tunnel error"]),
+    allow("node/services/src/scim/query.rs", "a SCIM filter", &[" and "]),
     allow("node/src/disk_full.rs", "the operating system's errors", &["from"]),
     allow("ops/cli/src/commands/audit/detail.rs", "field names", &[" ms"]),
     allow("ops/cli/src/commands/audit/report/folder.rs", "a report's generator field", &["holdfast "]),
