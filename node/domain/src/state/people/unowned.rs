@@ -20,7 +20,7 @@ pub struct UnownedLogin {
 
 impl State {
     /// The enabled logins that are not settled. Between two providers, settling the people of one settles all pairs, so only the
-    /// side with fewer logins is listed.
+    /// side with fewer of them is listed.
     #[must_use]
     pub fn unowned_logins(&self) -> Vec<UnownedLogin> {
         let providers = self.providers();
@@ -120,13 +120,23 @@ impl State {
         (!providers.is_empty()).then(|| UnownedLogin { login: login.clone(), providers })
     }
 
-    /// The providers with more logins than `own`, of which some are not settled at `own`.
+    /// The other providers at which more logins are unsettled at `own` than the reverse.
     fn larger_unsettled_providers(&self, own: &str) -> BTreeSet<String> {
-        let is_unsettled =
-            |login: &PrincipalName| self.can_log_in(login) && self.account(login).is_some() && !self.is_settled_at(login, own);
         let mut providers = self.providers();
-        providers.retain(|other| other != own && self.is_smaller(own, other) && self.logins_at(other).any(is_unsettled));
+        providers.retain(|other| {
+            other != own && {
+                // Compares the lengths, without counting the longer list to its end.
+                let order = self.unsettled(own, other).map(|_| 1).cmp(self.unsettled(other, own).map(|_| 1));
+                order.is_lt() || (order.is_eq() && own < other.as_str() && self.unsettled(other, own).next().is_some())
+            }
+        });
         providers
+    }
+
+    /// The enabled logins at the provider `own` that are not settled at `other`.
+    fn unsettled<'a>(&'a self, own: &'a str, other: &'a str) -> impl Iterator<Item = &'a PrincipalName> {
+        self.logins_at(own)
+            .filter(move |login| self.can_log_in(login) && self.account(login).is_some() && !self.is_settled_at(login, other))
     }
 
     fn is_smaller(&self, one: &str, other: &str) -> bool {
