@@ -225,6 +225,7 @@ const READABLE_WITH_AUDIT: &[Operation] = &[
     Operation::PolicyGrantList,
     Operation::OffboardRead,
     Operation::ScimStatus,
+    Operation::PersonDuplicates,
 ];
 
 /// Whether it depends on who the caller is, and on no capability.

@@ -48,11 +48,12 @@ fn populate(world: &mut World, rng: &mut Rng) -> Vec<&'static str> {
     }
     for who in ["ana", "ben", "cat"] {
         let groups = Some(POLICIES.iter().filter(|_| rng.once_in(2)).map(|name| (*name).to_owned()).collect());
-        let address = *rng.pick(&[who, who, who, "lea"]);
+        let address = if who == "cat" && rng.once_in(2) { "lea" } else { who };
         done(sso_as(who, "people", Attributes { groups, mfa: rng.once_in(2), ..stated(address) }))(world);
     }
     let groups: &'static [&'static str] = if rng.once_in(3) { &[] } else { &["ops"] };
     done(ldap("lea", groups, "lea@example.org"))(world);
+    world.establish_all(rng.once_in(2).then(|| no_owner(LEA)));
     let held: &str = if rng.once_in(2) { "approver" } else { "strict" };
     world.token_for("root", "bot", vec![policy(held)], 0);
     vec!["root", "paul", "uma", "val", "ana", "ben", "cat", "lea", "bot"]
@@ -86,7 +87,7 @@ fn the_list_contains_exactly_those_who_can_approve_even_after_their_tokens_expir
 fn approvals_through_groups_outlast_their_tokens_but_not_the_membership() {
     let ana = sso_as("ana", "people", Attributes { groups: Some(vec!["approver".into()]), ..stated("ana") });
     let world = proposed(world_with_staff().and(done(ana)).and(done(ldap("lea", &["ops"], "lea@example.org"))));
-    let world = world.and(by("ana", approve())).and(by("lea", approve())).and(later_ms(NIGHT_MS));
+    let world = world.and(done(no_owner(LEA))).and(by("ana", approve())).and(by("lea", approve())).and(later_ms(NIGHT_MS));
     assert_eq!(world.state.change_status(newest(&world), world.now).word(), "approved");
     assert!(world.state.has_enough_approvers(world.state.areas().changes.rules().next().unwrap(), world.now));
     let world = world.and(done(ldap("lea", &[], "lea@example.org")));

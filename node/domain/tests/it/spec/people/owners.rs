@@ -196,12 +196,16 @@ fn the_offboarding_of_an_unowned_user_stays_open() {
 }
 
 #[test]
-fn the_upgrade_does_not_reopen_the_offboarding_of_a_user() {
-    let world = team_at(LEVEL_MIN)
-        .and(done(crate::spec::break_glass::disable("ada")))
-        .and(done(crate::spec::offboarding::end_access("ada")))
-        .migrated();
-    assert_eq!(world.state.items_of_kind(&world.state.leaver(&principal("ada")), ItemKind::Duplicate).len(), 0);
+fn neither_a_new_provider_nor_the_upgrade_reopens_the_offboarding_of_a_user() {
+    use crate::spec::{break_glass::disable, offboarding::end_access};
+    let open = |world: World| world.state.items_of_kind(&world.state.leaver(&principal("ada")), ItemKind::Duplicate).len();
+    let mut world = given([done(put_policy("basic", vec![])), done(create_user("ada", &["basic"])), done(disable("ada"))]);
+    let ended = world.clone().when("root", end_access("ada")).decision.events;
+    world.establish_all([end_access("ada"), oidc_role("people", PROVIDER)]);
+    assert_eq!(open(world), 0);
+    let world = team_at(LEVEL_MIN).and(done(disable("ada")));
+    assert_eq!(open(world.clone().migrated()), 1);
+    assert_eq!(open(world.recorded(ended).migrated()), 0);
 }
 
 #[test]
