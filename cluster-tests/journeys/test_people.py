@@ -139,9 +139,9 @@ def test_audit_seen_finds_a_person_by_each_of_their_names(company, people):
 
 
 def test_secret_readers_names_who_has_read_and_who_was_refused(company, people):
+    command = f"holdfast secret readers production:ledger/key --since {now()}"
     read(company, people.reader, "ledger")
     read(company, people.keyholder, "ledger", DENIED)
-    command = f"holdfast secret readers production:ledger/key --since {company.unarchived_period()}"
     rows = company.sh(ADMIN, command).splitlines()
     assert {"refused" in row for row in rows if known_as(people.reader) in row} == {False}, rows
     assert {"refused" in row for row in rows if known_as(people.keyholder) in row} == {True}, rows
