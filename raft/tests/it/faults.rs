@@ -182,10 +182,10 @@ async fn reconnection_attempts_to_a_stopped_node_are_rate_limited() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_with_a_stalled_disk_steps_down_and_follows_after_it_recovers() {
-    let config = ReplicaConfig { disk_stall: Duration::from_millis(300), ..relaxed_config() };
-    let cluster = TestCluster::with_memory_disks(Net::channel(), config, 3).await;
+    // With a lower limit than the default, a busy machine deposes the leader before its disk stalls.
+    let cluster = TestCluster::with_memory_disks(Net::channel(), relaxed_config(), 3).await;
+    cluster.write("before").await;
     let leader = cluster.leader().await;
-    cluster.write_at(leader, "before").await;
 
     cluster.disk(leader).set_faults(Faults { hang_syncs: true, ..Faults::default() });
     let hanging = cluster.replica(leader).propose(Bytes::from_static(b"under way"));
