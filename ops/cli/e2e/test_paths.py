@@ -37,7 +37,7 @@ REQUIRED = {
 # Local files, mounts, versions and other names. `pipeline deploy` needs a CI job's identity.
 EXEMPT = re.compile(
     r"(cluster|drill|entity|group|install|lease|login|man|operator|transit|unwrap|user|wrap|pipeline deploy) .*"
-    r"|.* --(optional|mount|auth-mount|oauth-scope)|scan PATH|(secret )?put SOURCE|secret diff (FROM|TO)"
+    r"|.* --(optional|mount|auth-mount|oauth-scope)|scan PATH|sso setup --scope|(secret )?put SOURCE|secret diff (FROM|TO)"
 )
 ARGUMENT = re.compile(r"^\.TP\n(?:(?:-\w, )?(--[\w-]+) )?[<\[](PATH|FOLDER|PREFIX|FROM|TO|SCOPE|SOURCE)\b", re.MULTILINE)
 
