@@ -37,6 +37,15 @@ def succeeds(*arguments: str | Path) -> bool:
     return subprocess.run(arguments, capture_output=True).returncode == 0
 
 
+def encode(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def signed_jwt(key: Path, claims: Json) -> str:
+    signed = ".".join(encode(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims))
+    return f"{signed}.{encode(tool('openssl', 'dgst', '-sha256', '-sign', key, stdin=signed.encode()))}"
+
+
 class Play:
     kind = ""
 
@@ -90,9 +99,6 @@ class Login(Play):
     kind = "login"
 
     def obtain(self) -> None:
-        def encode(data: bytes) -> str:
-            return base64.urlsafe_b64encode(data).decode().rstrip("=")
-
         key, keys = self.home / "key", self.home / "keys.json"
         tool("openssl", "genrsa", "-out", key, "2048")
         modulus = tool("openssl", "rsa", "-in", key, "-noout", "-modulus")
@@ -101,8 +107,7 @@ class Login(Play):
         claims = {"iss": "https://idp.example.test", "aud": "holdfast", "sub": "00u1", "exp": int(time.time()) + 3600}
         flags = [f"--url={claims['iss']}", "--audience=holdfast", f"--jwks-file={keys}", "--bound-claim=sub=00u1"]
         self.cluster.run("issuer", "put", "idp", *flags, "--policy", POLICY)
-        signed = ".".join(encode(json.dumps(part).encode()) for part in ({"alg": "RS256"}, claims))
-        self.jwt = f"{signed}.{encode(tool('openssl', 'dgst', '-sha256', '-sign', key, stdin=signed.encode()))}"
+        self.jwt = signed_jwt(key, claims)
         self.cluster.run("entity", "put", self.leaver)
         for login in self.leaver, "jwt/idp/00u1":
             self.cluster.run("entity", "link", self.leaver, login)
@@ -255,31 +260,36 @@ class Account(Play):
 
 
 class Duplicate(Play):
-    """She has a second user, and unlinks it herself."""
+    """Two providers state her email address. Only the account at the first is linked to her user."""
 
     kind = "duplicate"
+    first, other = "jwt/office.staff/00u1", "jwt/partner.staff/00u1"
 
     def obtain(self) -> None:
         root = Api(self.cluster.addresses[0], self.cluster.ca_file, self.cluster.root_token)
-        root.call("POST", "/v1/sys/auth/guests", {"type": "userpass"})
-        root.call("POST", "/v1/auth/guests/users/anna", {"password": PASSWORD, "token_policies": POLICY})
-        self.other = "guests.anna"
-        self.link()
-        self.cluster.run("entity", "unlink", self.leaver, self.other, self.as_leaver)
-
-    def link(self) -> None:
-        self.cluster.run("entity", "put", self.leaver)
-        for login in self.leaver, self.other:
-            self.cluster.run("entity", "link", self.leaver, login)
+        key = self.home / "key"
+        tool("openssl", "genrsa", "-out", key, "2048")
+        public = tool("openssl", "rsa", "-in", key, "-pubout").decode()
+        claims = {"aud": "holdfast", "sub": "00u1", "email": "ana@example.test", "exp": int(time.time()) + 3600}
+        role = {"role_type": "jwt", "user_claim": "email", "bound_audiences": ["holdfast"], "bound_subject": "00u1"}
+        self.jwts: dict[str, str] = {}
+        for mount in "office", "partner":
+            issuer = f"https://{mount}.example.test"
+            root.call("POST", f"/v1/sys/auth/{mount}", {"type": "jwt"})
+            root.call("POST", f"/v1/auth/{mount}/config", {"jwt_validation_pubkeys": [public], "bound_issuer": issuer})
+            root.call("POST", f"/v1/auth/{mount}/role/staff", {**role, "token_policies": POLICY})
+            self.jwts[mount] = signed_jwt(key, {**claims, "iss": issuer})
+            root.call("POST", f"/v1/auth/{mount}/login", {"role": "staff", "jwt": self.jwts[mount]})
+        self.cluster.run("entity", "link", self.first, self.leaver)
 
     def works(self) -> bool:
-        return self.logs_in(self.other, "--password-file=-")
+        return self.logs_in("--issuer=partner.staff", "--jwt-file=-", stdin=self.jwts["partner"])
 
     def end(self, verdict: Json) -> None:
         done = self.cluster.attempt("offboard", self.other, "--revoke")
         # Until the logins are linked, each is a gap in the other's answer.
         assert done.returncode == PARTIAL and "is probably the same person" in done.stderr, done.stderr
-        self.link()
+        self.cluster.run("entity", "link", self.first, self.other)
 
 
 class SecretReadByMachine(SecretId):
